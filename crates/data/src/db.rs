@@ -15,6 +15,7 @@ use storage::{
 use wire::{Wire, WireError};
 
 mod edit;
+mod rehearsal;
 
 /// Redis' `proto-max-bulk-len`.
 const DEFAULT_MAX_VALUE: usize = 512 << 20;
@@ -63,6 +64,8 @@ pub struct Db {
     pub(crate) arriving: Option<Box<(Bytes, Entry)>>,
     /// What happens to keys, while somebody listens: no part of the state.
     pub(crate) heard: Option<Box<Heard>>,
+    /// What a rehearsal goes back to: no part of the state.
+    before: Option<Box<rehearsal::Before>>,
 }
 
 impl Default for Db {
@@ -101,6 +104,7 @@ impl Db {
             foreign: BTreeSet::new(),
             arriving: None,
             heard: None,
+            before: None,
         }
     }
 
@@ -263,6 +267,7 @@ impl Db {
                 _ => return removed,
             }
             let (_, key) = self.expiries.pop_first().expect("just seen");
+            self.keep(&key);
             self.note(&key, Change::Expired);
             if let Some(old) = self.table.remove(&key) {
                 self.sum.take(&key, old.weight, false);
@@ -308,6 +313,7 @@ impl Db {
     pub(crate) fn insert(&mut self, key: &[u8], entry: Entry) {
         assert!(entry.version >= 1, "a stored entry was written at least once");
         assert!(entry.created <= entry.modified, "written before it was created");
+        self.keep(key);
         let (expiry, weight) = (entry.expiry, self.sum.weigh(key, &entry));
         let old = self.table.insert(key, Kept { entry, weight });
         self.sum.add(key, weight);
@@ -334,6 +340,7 @@ impl Db {
 
     /// Removes a key; answers when it would have expired, if it was there.
     pub(crate) fn remove(&mut self, key: &[u8]) -> Option<Option<u64>> {
+        self.keep(key);
         let Kept { entry: old, weight } = self.table.remove(key)?;
         self.sum.take(key, weight, false);
         self.removed(key);
@@ -347,6 +354,10 @@ impl Db {
 
     /// Removes every key.
     pub fn clear(&mut self) {
+        if let Some(before) = &mut self.before {
+            before.spoilt = true;
+            return;
+        }
         self.table.clear();
         self.sum.clear();
         self.all_removed();

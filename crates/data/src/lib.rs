@@ -147,11 +147,7 @@ pub fn read(db: &Db, cx: Context, args: &Args) -> Result<Reply, Unready> {
     match spec.run {
         Run::Read(run) => {
             let view = View::new(db, cx);
-            let reply = run(&view, args).unwrap_or_else(|error| error);
-            if view.fell_short() {
-                return Err(Unready::Short);
-            }
-            if view.met_due() { Err(Unready::Due) } else { Ok(reply) }
+            view.ready(run(&view, args).unwrap_or_else(|error| error))
         }
         Run::Write(_) | Run::Gateway => Ok(unknown(args)),
     }

@@ -29,9 +29,12 @@ impl<'a> View<'a> {
         View { db, cx, due: Cell::new(false), short: Cell::new(false) }
     }
 
-    /// Whether the answer rests on a key's being due.
-    pub(crate) fn met_due(&self) -> bool {
-        self.due.get()
+    /// `reply`, unless it rests on a key's being due, or on less than had to be loaded.
+    pub(crate) fn ready(&self, reply: Reply) -> Result<Reply, Unready> {
+        if self.fell_short() {
+            return Err(Unready::Short);
+        }
+        if self.due.get() { Err(Unready::Due) } else { Ok(reply) }
     }
 
     /// Whether a scan met the end of what was loaded: the answer must not be given.

@@ -7,6 +7,8 @@
 //! way, or until nothing is: few clients are not kept waiting, and many make rounds of half their number. Far
 //! replicas would make them wait for up to two round trips instead of one; so one more round may be under way for
 //! each [`ROUND_TRIP`] that a round takes at its best.
+//!
+//! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
@@ -14,7 +16,7 @@ use crate::proposal::{Body, Outcome, Session};
 use crate::state::Node;
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
-use stdx::{Duration, Instant, Mutant, Now};
+use stdx::{Duration, Instant, Mutant, Now, Planted};
 
 /// So many bytes of a group wait for no other round: beside them, what a round costs by itself is little.
 const ENOUGH: usize = 32 << 10;
@@ -30,8 +32,9 @@ pub(crate) struct Gathered(BTreeMap<GroupId, Waiting>);
 /// Those of one group, in the order in which they came.
 #[derive(Clone, Debug, Default)]
 struct Waiting {
-    bodies: Vec<Body>,
+    bodies: VecDeque<Body>,
     bytes: usize,
+    scripts: bool,
 }
 
 /// The rounds of a group that this node leads.
@@ -73,7 +76,8 @@ impl Node {
         assert!(body.session.is_some(), "nobody could be told what became of it");
         let waiting = self.gathered.0.entry(id).or_default();
         waiting.bytes += body.operation.bytes();
-        waiting.bodies.push(body);
+        waiting.scripts |= body.operation.has_scripts();
+        waiting.bodies.push_back(body);
     }
 
     /// The turn ends: begins the rounds that may begin.
@@ -83,6 +87,9 @@ impl Node {
             let Some(group) = self.groups.get(id).filter(|group| group.raft.is_leading()) else {
                 return true;
             };
+            if waiting.scripts && group.machine.rehearses() && !group.is_quarantined() {
+                return group.may_rehearse(self.config.planted);
+            }
             let (writes, commit) = (waiting.bodies.len(), group.raft.commit_index());
             waiting.bytes >= ENOUGH || group.rounds.may_begin(writes, commit)
         };
@@ -93,11 +100,22 @@ impl Node {
         }
     }
 
+    /// Entries were applied. Scripts that waited for that go at once: by the end of the turn the log may have grown
+    /// again, and so every time while many keys expire.
+    pub(crate) fn begin_scripts(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        if self.gathered.0.get(&id).is_some_and(|waiting| waiting.scripts)
+            && self.groups[&id].may_rehearse(self.config.planted)
+        {
+            let waiting = self.gathered.0.remove(&id).expect("just seen");
+            self.begin_round(now, id, waiting.bodies, out);
+        }
+    }
+
     fn begin_round(
         &mut self,
         now: Now,
         id: GroupId,
-        mut bodies: Vec<Body>,
+        mut bodies: VecDeque<Body>,
         out: &mut Effects<Node>,
     ) {
         // Whoever gave up waiting was told that nothing was done, and nothing will be.
@@ -110,8 +128,12 @@ impl Node {
         if bodies.is_empty() {
             return;
         }
-        let sessions: Vec<Session> = bodies.iter().filter_map(|body| body.session).collect();
-        let proposed = self.propose(now, id, bodies, out);
+        let mut sessions: Vec<Session> = bodies.iter().filter_map(|body| body.session).collect();
+        let proposed = self.propose_first(now, id, &mut bodies, out);
+        if proposed.is_ok() {
+            sessions.truncate(sessions.len() - bodies.len());
+            bodies.into_iter().for_each(|body| self.gather_write(id, body));
+        }
         let mut term = None;
         if let Some(group) = self.groups.get_mut(&id) {
             match proposed {
@@ -138,6 +160,13 @@ impl Node {
 }
 
 impl Group {
+    /// Whether its state is the one that the next entry will meet, and scripts can be tried on it.
+    pub(crate) fn may_rehearse(&self, planted: Planted) -> bool {
+        let is_last = self.machine.applied() == self.raft.last_index();
+        let is_last = is_last || planted.is(Mutant::RehearseEarly);
+        is_last && self.raft.is_leading() && self.machine.rehearses()
+    }
+
     /// The core has committed more.
     pub(crate) fn round_trips(&mut self, now: Instant) {
         self.rounds.committed(now, self.raft.commit_index());

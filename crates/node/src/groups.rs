@@ -9,6 +9,7 @@ use crate::message::{Content, GroupId, Record};
 use crate::proposal::{Body, Operation, Outcome, Proposal};
 use crate::seal;
 use crate::state::{Node, Timer};
+use alloc::collections::VecDeque;
 use protocol::{Effects, Input, Protocol};
 use raft::{Entry, Kind, Raft};
 use stdx::{Mutant, NodeId, Now, Position};
@@ -172,6 +173,17 @@ impl Node {
         bodies: Vec<Body>,
         out: &mut Effects<Node>,
     ) -> Result<u64, Option<NodeId>> {
+        self.propose_first(now, id, &mut bodies.into(), out)
+    }
+
+    /// As [`Node::propose`], but that a rehearsal may leave some of `bodies` for later.
+    pub(crate) fn propose_first(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        bodies: &mut VecDeque<Body>,
+        out: &mut Effects<Node>,
+    ) -> Result<u64, Option<NodeId>> {
         if self.halted(id) {
             return Err(None);
         }
@@ -183,14 +195,19 @@ impl Node {
         }
         let stamp = now.wall.max(group.machine.time());
         let rng = &mut self.rng;
-        let seal = |mut body: Body| {
+        let mut propose = |mut body: Body| {
             if full {
                 body.operation = body.operation.without_room();
             }
-            let size = body.operation.bytes();
-            seal::command(id, &Proposal { stamp, seed: rng.next_u64(), limit, body }, size)
+            Proposal { stamp, seed: rng.next_u64(), limit, body }
         };
-        let payloads = bodies.into_iter().map(seal).collect();
+        let scripts = bodies.iter().any(|body| body.operation.has_scripts());
+        let payloads = if scripts && group.may_rehearse(self.config.planted) {
+            group.machine.rehearse(id, bodies, &mut propose)
+        } else {
+            let sealed = |it: Proposal| seal::command(id, &it, it.body.operation.bytes());
+            bodies.drain(..).map(propose).map(sealed).collect()
+        };
         group.next_context += 1;
         let context = group.next_context;
         let before = self.said.len();
@@ -288,6 +305,7 @@ impl Node {
         self.weigh(id);
         self.note_awaited(id);
         self.census.unsettled.insert(id);
+        self.begin_scripts(now, id, out);
         self.run_reads(now, id, out);
         self.watch_expiry(now, id);
         if id == CATALOG_GROUP {

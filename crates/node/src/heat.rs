@@ -114,6 +114,9 @@ impl Heat {
     pub(crate) fn note(&mut self, now: Now, operation: &Operation, writes: bool) {
         let (Operation::Batch(items) | Operation::BatchFull(items)) = operation else { return };
         let items = items.strip_prefix(&[Item::Index]).unwrap_or(items);
+        // Nor is the first of a batch with scripts a command.
+        let scripts = matches!(items, [Item::Caller(_) | Item::Effects { .. }, ..]);
+        let items = &items[usize::from(scripts)..];
         self.turn(now);
         let count = items.len() as u64;
         *(if writes { &mut self.now.writes } else { &mut self.now.reads }) += count;

@@ -15,6 +15,7 @@
 //! | 2 | linearizable registers go to other owners |
 //! | 3 | keys are copied before they change hands; nodes tell each other who is there; over quorums: reads that |
 //! | | wait for their repairs; SCAN, KEYS, DBSIZE, FLUSHDB |
+//! | 4 | scripts are replicated as effects, publish, and are checked call by call; replicas are placed by zone |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -30,7 +31,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 3;
+pub const LEVEL: u16 = 4;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -92,6 +93,8 @@ pub(crate) const SPLIT: (u16, &str) = (1, "KEYSPACE SPLIT");
 pub(crate) const INTRODUCE: u16 = 3;
 /// From this level on keys are served while they are copied.
 pub(crate) const AHEAD: u16 = 3;
+/// From this level on a batch says whose scripts it has.
+pub(crate) const CALLERS: u16 = 4;
 /// And everything that is said of users.
 pub(crate) const USERS: (u16, &str) = (1, "ACL SETUSER");
 /// And what CONFIG SET tells all nodes.

@@ -5,24 +5,26 @@
 
 use crate::catalog::{Beside, Catalog, Changed};
 use crate::group::Asker;
-use crate::proposal::{Body, Item, Operation, Outcome, Proposal};
+use crate::proposal::{Body, Operation, Outcome, Proposal};
 use crate::restore::Loading;
 use crate::session::Sessions;
-use crate::tables::out_of_memory;
 
+mod batch;
 mod fences;
 mod header;
+mod rehearsal;
 mod replies;
 mod slices;
 mod waiters;
 
 pub(crate) use fences::{CLOSED, Fences};
 pub(crate) use replies::weight;
+use rehearsal::Stage;
 use replies::{Replies, memorable};
 pub(crate) use waiters::Waiters;
 
 use data::{Context, Db, Unready};
-use stdx::{Bytes, Mutant, Planted, Prng, WallClock};
+use stdx::{Bytes, Mutant, Planted, WallClock};
 use wire::resp::{Args, Reply};
 
 /// How many due keys one entry removes beyond those its own command touches.
@@ -37,6 +39,8 @@ pub struct Machine {
     time: WallClock,
     sessions: Sessions,
     state: State,
+    /// What scripts of the last entry have published: no part of the state.
+    published: Vec<Args>,
     planted: Planted,
 }
 
@@ -90,7 +94,7 @@ impl Machine {
 
     fn of(state: State, planted: Planted) -> Machine {
         let (applied, time) = (0, WallClock(0));
-        Machine { applied, time, sessions: Sessions::default(), state, planted }
+        Machine { applied, time, sessions: Sessions::default(), state, published: Vec::new(), planted }
     }
 
     /// The index of the last entry applied.
@@ -148,7 +152,18 @@ impl Machine {
 
     /// Applies the entry at `index`.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Outcome {
+        self.play(index, proposal, None)
+    }
+
+    /// The commands by which scripts of the last entry have published.
+    pub(crate) fn take_published(&mut self) -> Vec<Args> {
+        core::mem::take(&mut self.published)
+    }
+
+    /// Applies an entry; on a stage if it is only rehearsed.
+    fn play(&mut self, index: u64, proposal: &Proposal, stage: Option<&mut Stage>) -> Outcome {
         self.skip(index);
+        self.published.clear();
         self.time = self.time.max(proposal.stamp);
         if let State::Keyspace(keys) = &mut self.state {
             keys.db.set_max_value(proposal.limit);
@@ -156,7 +171,7 @@ impl Machine {
             keys.waiters.time_out(self.time.millis());
         }
         let Some(session) = &proposal.body.session else {
-            return self.execute(index, proposal);
+            return self.execute(index, proposal, stage);
         };
         if let Some(outcome) = self.waited(session) {
             return outcome;
@@ -168,7 +183,7 @@ impl Machine {
         }
         self.heed(session, &proposal.body.operation);
         let skips = self.planted.is(Mutant::SkipCommand) && index.is_multiple_of(32);
-        let outcome = if skips { Outcome::Forgotten } else { self.execute(index, proposal) };
+        let outcome = if skips { Outcome::Forgotten } else { self.execute(index, proposal, stage) };
         // A stale request did nothing: it comes back under another number, routed anew.
         let again = outcome == Outcome::Waits && self.planted.is(Mutant::WaitAgain);
         if !self.planted.is(Mutant::ForgetSessions) && !again {
@@ -177,12 +192,12 @@ impl Machine {
         outcome
     }
 
-    fn execute(&mut self, index: u64, proposal: &Proposal) -> Outcome {
+    fn execute(&mut self, index: u64, proposal: &Proposal, stage: Option<&mut Stage>) -> Outcome {
         if let Some(epoch) = self.stale(&proposal.body) {
             return Outcome::Stale(epoch);
         }
         let (time, planted) = (self.time.millis(), self.planted);
-        let mut cx = Context { now_ms: time, committed_ms: time, index, seed: proposal.seed };
+        let cx = Context { now_ms: time, committed_ms: time, index, seed: proposal.seed };
         let operation = &proposal.body.operation;
         if let State::Keyspace(keys) = &mut self.state
             && let Some(reply) = keys.change_hands(index, operation, &mut self.time, planted)
@@ -199,25 +214,8 @@ impl Machine {
                 Outcome::Done(vec![crate::restore::partial(); items.len()])
             }
             (State::Keyspace(keys), Operation::Batch(items) | Operation::BatchFull(items)) => {
-                let full = matches!(proposal.body.operation, Operation::BatchFull(_));
-                keys.db.touch(named(items));
-                let mut replies = Replies::new(items.len(), &keys.db);
-                for item in items {
-                    if replies.full() {
-                        break;
-                    }
-                    let refused = full && item.may_add();
-                    let reply = if refused {
-                        out_of_memory(item)
-                    } else {
-                        let reply = execute_item(&mut keys.db, cx, item);
-                        item.commands().for_each(|args| keys.serve(cx, args));
-                        reply
-                    };
-                    replies.push(reply);
-                    cx.seed = Prng::new(cx.seed).next_u64();
-                }
-                Outcome::Done(replies.list)
+                let full = matches!(operation, Operation::BatchFull(_));
+                Outcome::Done(keys.batch(cx, (items, full), &mut self.published, stage))
             }
             (State::Keyspace(_), Operation::Fence { name, .. })
                 if planted.is(Mutant::SkipFence) && name != CLOSED
@@ -291,7 +289,7 @@ impl Machine {
         }
         let early = self.planted.is(Mutant::ReadBeforeExpiry);
         let committed_ms = if early { now_ms } else { self.time.millis() };
-        let mut cx = Context { now_ms, committed_ms, index: self.applied, seed };
+        let cx = Context { now_ms, committed_ms, index: self.applied, seed };
         let keys = match &self.state {
             State::Keyspace(keys) => keys,
             // How new the asker's own catalog must be.
@@ -302,22 +300,11 @@ impl Machine {
                 Ok(Outcome::Done(vec![crate::restore::partial(); items.len()]))
             }
             Operation::Loaded => Ok(Outcome::Done(vec![keys.progress()])),
-            Operation::Batch(items) => {
-                keys.db.touch(named(items));
-                let mut replies = Replies::new(items.len(), &keys.db);
-                for item in items {
-                    if replies.full() {
-                        break;
-                    }
-                    match read_item(&keys.db, cx, item) {
-                        Ok(reply) => replies.push(reply),
-                        Err(Unready::Due) => return Err(NotYet::Due),
-                        Err(Unready::Short) => return Err(NotYet::Short),
-                    }
-                    cx.seed = Prng::new(cx.seed).next_u64();
-                }
-                Ok(Outcome::Done(replies.list))
-            }
+            Operation::Batch(items) => match keys.read_batch(cx, items) {
+                Ok(replies) => Ok(Outcome::Done(replies)),
+                Err(Unready::Due) => Err(NotYet::Due),
+                Err(Unready::Short) => Err(NotYet::Short),
+            },
             Operation::CountPrefix { name, cursor } => {
                 let prefix = [name.as_bytes(), b":"].concat();
                 let counted = keys.db.count_prefix(&prefix, *cursor, COUNT_STEP);
@@ -417,30 +404,6 @@ impl Machine {
     }
 }
 
-/// The first key that each command names, if it names any: good enough for a hint.
-fn named(items: &[Item]) -> impl Iterator<Item = &[u8]> {
-    items.iter().flat_map(Item::commands).filter_map(|args| args.try_get(1))
-}
-
-impl Item {
-    /// The keys that must not have changed, and the modify index seen.
-    pub(crate) fn watches(&self) -> &[(Bytes, u64)] {
-        match self {
-            Item::Command(_) | Item::Index => &[],
-            Item::Exec { watches, .. } => watches,
-        }
-    }
-
-    /// The commands of the item.
-    pub fn commands(&self) -> impl Iterator<Item = &Args> {
-        match self {
-            Item::Command(args) => core::slice::from_ref(args).iter(),
-            Item::Exec { commands, .. } => commands.iter(),
-            Item::Index => [].iter(),
-        }
-    }
-}
-
 fn changed(what: &Changed) -> Reply {
     match what {
         Changed::Announced(epoch) => Reply::int(*epoch),
@@ -458,42 +421,4 @@ fn changed(what: &Changed) -> Reply {
 
 fn misplaced(operation: &Operation) -> Reply {
     Reply::err(format!("ERR this group cannot do {operation:?}"))
-}
-
-fn watches_hold(db: &Db, now_ms: u64, watches: &[(Bytes, u64)]) -> bool {
-    watches.iter().all(|(key, modified)| db.modified(key, now_ms) == *modified)
-}
-
-fn execute_item(db: &mut Db, cx: Context, item: &Item) -> Reply {
-    match item {
-        Item::Index => Reply::int(cx.index),
-        Item::Command(args) => data::execute(db, cx, args),
-        Item::Exec { watches, .. } if !watches_hold(db, cx.now_ms, watches) => Reply::NullArray,
-        Item::Exec { commands, .. } => {
-            let mut cx = cx;
-            let mut replies = Vec::with_capacity(commands.len());
-            for args in commands {
-                replies.push(data::execute(db, cx, args));
-                cx.seed = Prng::new(cx.seed).next_u64();
-            }
-            Reply::Array(replies)
-        }
-    }
-}
-
-fn read_item(db: &Db, cx: Context, item: &Item) -> Result<Reply, Unready> {
-    match item {
-        Item::Index => Ok(Reply::int(cx.index)),
-        Item::Command(args) => data::read(db, cx, args),
-        Item::Exec { watches, .. } if !watches_hold(db, cx.now_ms, watches) => Ok(Reply::NullArray),
-        Item::Exec { commands, .. } => {
-            let mut cx = cx;
-            let replies = commands.iter().map(|args| {
-                let reply = data::read(db, cx, args);
-                cx.seed = Prng::new(cx.seed).next_u64();
-                reply
-            });
-            Ok(Reply::Array(replies.collect::<Result<Vec<Reply>, Unready>>()?))
-        }
-    }
 }

@@ -1,4 +1,5 @@
 //! Keyspace notifications: who leads a group publishes what happens to its keys, on the channels that Redis has for it.
+//! What scripts publish leaves in the same way.
 //!
 //! At most once, as all that is published: an entry is told of by the replica that leads in the entry's own term, and
 //! no later leader tells of it again. What a leader had committed and not applied when it went is never told.
@@ -12,6 +13,7 @@ use data::Event;
 use protocol::Effects;
 use raft::Entry;
 use stdx::{Bytes, Mutant, Planted};
+use wire::resp::Args;
 
 /// Who wants to know what happens to keys of a group.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +30,8 @@ pub(crate) struct Heard {
     events: Vec<Event>,
     /// This replica is to publish it.
     tells: bool,
+    /// What scripts have published, if this replica is to send it.
+    published: Vec<Args>,
 }
 
 impl Group {
@@ -46,7 +50,8 @@ impl Group {
         }
         let outcome = self.execute(entry.index, proposal);
         let events = self.machine.keys_mut().map(|keys| keys.db.take_events());
-        (outcome, Heard { events: events.unwrap_or_default(), tells })
+        let published = if own { self.machine.take_published() } else { Vec::new() };
+        (outcome, Heard { events: events.unwrap_or_default(), tells, published })
     }
 }
 
@@ -64,6 +69,10 @@ impl Node {
         heard: Heard,
         out: &mut Effects<Node>,
     ) {
+        for args in &heard.published {
+            let spec = data::lookup(args.name()).expect("a script has called it");
+            self.publish(spec, args, out);
+        }
         if heard.events.is_empty() {
             return;
         }

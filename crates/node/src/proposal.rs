@@ -9,6 +9,7 @@ use crate::backup::Export;
 use crate::catalog::Change;
 use crate::group::Asker;
 use crate::restore::Load;
+use crate::user::User;
 
 /// One entry of a group's log. Executing it depends on nothing else but the state before it.
 #[derive(Clone, Debug, PartialEq)]
@@ -205,6 +206,11 @@ impl Operation {
         }
     }
 
+    /// Whether it is a batch whose scripts have not been replaced by their effects.
+    pub(crate) fn has_scripts(&self) -> bool {
+        self.batch().is_some_and(|(items, _)| Item::caller(items).is_some())
+    }
+
     /// Whether a client asks for it, and not the cluster itself.
     pub(crate) fn is_a_clients(&self) -> bool {
         match self {
@@ -277,12 +283,26 @@ pub enum Item {
     },
     /// Which state do the replies of this batch show? Its index. The first item, if it is there (`evidence`).
     Index,
+    /// The batch has scripts, and this user's rights bound what they call, if any do. Before all commands; its reply
+    /// is what they were refused.
+    Caller(Option<Box<User>>),
+    /// What an item did when the leader rehearsed it (`machine::rehearsal`): it stands in the log in its place.
+    Effects {
+        /// Those that write or publish, in order.
+        commands: Vec<Args>,
+        /// The seed of each.
+        seeds: Vec<u64>,
+        /// What the client hears.
+        reply: Box<Reply>,
+    },
 }
 
 wire_enum!(Item, version 1 {
     1 => Command(args),
     2 => Exec { watches, commands },
     70 => Index,
+    71 => Caller(user),
+    72 => Effects { commands, seeds, reply },
 });
 
 /// What became of a request.

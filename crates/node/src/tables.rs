@@ -142,10 +142,10 @@ impl Machine {
 pub(crate) fn out_of_memory(item: &Item) -> Reply {
     const TEXT: &str = "OOM command not allowed when used memory > 'maxmemory'.";
     match item {
-        Item::Command(_) | Item::Index => Reply::err(TEXT),
         Item::Exec { .. } => {
             Reply::err(format!("EXECABORT Transaction discarded because of: {TEXT}"))
         }
+        _ => Reply::err(TEXT),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Users and what each may do: Redis' access control lists, part of the catalog, so that all nodes know the same.
 
 use core::fmt;
-use data::{Group, Spec, glob};
+use data::{Spec, glob};
 use sha2::{Digest, Sha256};
 use stdx::Bytes;
 use wire::resp::Args;
@@ -93,6 +93,17 @@ pub(crate) enum Denied {
     Option(usize),
 }
 
+impl Denied {
+    /// What ACL LOG says was refused of a command.
+    pub(crate) fn object(self, spec: &Spec, args: &Args) -> String {
+        match self {
+            Denied::Command => data::full_name(spec, args),
+            Denied::Option(at) => String::from_utf8_lossy(args.get(at)).to_uppercase(),
+            Denied::Key(at) | Denied::Channel(at) => String::from_utf8_lossy(args.get(at)).into(),
+        }
+    }
+}
+
 impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -125,6 +136,11 @@ impl User {
     /// A pattern to listen to is allowed if it is one of those of the rules, letter by letter.
     pub(crate) fn may_hear(&self, channel: &[u8], is_pattern: bool) -> bool {
         self.all_rights().any(|rights| rights.may_hear(channel, is_pattern))
+    }
+
+    /// Whether it may do all that a script could whose calls nobody checks.
+    pub(crate) fn may_script(&self) -> bool {
+        self.all_rights().any(Rights::may_script)
     }
 
     /// Whether it may run a command, which has enough arguments.
@@ -160,7 +176,6 @@ impl Rights {
             || self.commands.iter().rev().find(speaks).is_some_and(|rule| rule.starts_with('+'))
     }
 
-    /// Whether it may do all that a script could: nobody asks again when one runs.
     fn may_script(&self) -> bool {
         let mut called = data::table().filter(|it| !it.is_gateway() && !it.has("noscript"));
         let all = |one: &KeyPattern| one.read && one.write && *one.pattern == *b"*";
@@ -185,9 +200,6 @@ impl Rights {
 
     fn check(&self, spec: &'static Spec, args: &Args) -> Result<(), Denied> {
         if !self.may_run(spec, args.try_get(1).unwrap_or_default()) {
-            return Err(Denied::Command);
-        }
-        if spec.group == Group::Scripting && !spec.is_gateway() && !self.may_script() {
             return Err(Denied::Command);
         }
         for (index, flags) in data::flagged_keys(spec, args) {

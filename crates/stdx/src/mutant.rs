@@ -225,6 +225,12 @@ pub enum Mutant {
     ScriptDrawsOnce,
     /// data: a script touches keys that may live in another partition.
     ScriptStrays,
+    /// node: scripts are rehearsed while entries before them are not applied yet.
+    RehearseEarly,
+    /// node: a rehearsal leaves out the requests that have no script.
+    RehearseScriptsOnly,
+    /// node: sessions remember what was only rehearsed.
+    KeepRehearsed,
     /// node: a group serves requests that were routed before its keys changed hands.
     ServeStale,
     /// node: a client that tracks keys is told nothing behind its answer.

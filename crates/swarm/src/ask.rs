@@ -106,6 +106,9 @@ impl Run<'_> {
         if commands.iter().any(|command| command.is(0, "EXEC") || command.is(0, "UNWATCH")) {
             it.watched = Watched::No;
         }
+        if self.setup.profile != crate::Profile::Upgrades {
+            asked.iter_mut().for_each(|it| crate::workload::script(&mut it.args));
+        }
         let link = it.link.as_mut().expect("a connection to ask on");
         if !std::mem::replace(&mut link.greeted, true) && self.setup.read_here && it.number % 2 == 1
         {

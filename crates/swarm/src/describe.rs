@@ -53,13 +53,13 @@ fn what(body: &Body) -> String {
 }
 
 fn item(item: &Item) -> String {
+    let commands = || item.commands().map(command).collect::<Vec<_>>().join(", ");
     match item {
         Item::Index => "which index?".into(),
         Item::Command(args) => command(args),
-        Item::Exec { commands, .. } => {
-            let commands: Vec<String> = commands.iter().map(command).collect();
-            format!("EXEC of {}", commands.join(", "))
-        }
+        Item::Caller(_) => "with scripts".into(),
+        Item::Exec { .. } => format!("EXEC of {}", commands()),
+        Item::Effects { .. } => format!("effects [{}]", commands()),
     }
 }
 

@@ -1,4 +1,4 @@
-//! EVAL and its kind. EVALSHA and FCALL are resolved by the gateway, so that the log has the text; what it does not
+//! EVAL and its kind. EVALSHA and FCALL are resolved by the gateway, so that groups get the text; what it does not
 //! know gets here.
 
 use super::{counted, rows};

@@ -20,6 +20,7 @@ impl Db {
         expiry: Option<u64>,
         cx: Context,
     ) -> bool {
+        self.keep(key);
         let (sum, remains) = (&mut self.sum, &mut self.remains);
         let written = self.table.change(key, |kept| {
             let Kept { entry, weight } = kept;
@@ -60,6 +61,7 @@ impl Db {
         cx: Context,
         change: impl FnOnce(&mut Value) -> Result<(R, bool), Reply>,
     ) -> Result<Option<R>, Reply> {
+        self.keep(key);
         let mut changed = None;
         let write = |entry: &mut Entry| {
             if entry.is_due(cx.now_ms) {

@@ -1,5 +1,6 @@
-//! Scripts: EVAL runs within one entry of the log, on every replica, as any command does. What the crate `lua` leaves
-//! to its host is here: `redis.call` and its kind, how values become replies, and which keys a script may touch.
+//! Scripts. What the crate `lua` leaves to its host is here: `redis.call` and its kind, how values become replies, and
+//! which keys a script may touch. A script is a function of its text, the state and the context, as any command is; a
+//! [`Caller`] checks what it calls, and notes its effects, which are what is replicated.
 //!
 //! **Keys.** KEYS decides where a script runs. It may touch others, as scripts do that make up names, if they are
 //! surely in the same place ([`Reach`]). Which rule holds depends on the keyspace, so the gateway says it by the
@@ -9,10 +10,12 @@
 //! **Errors.** What a script has written before an error stays, as in Redis. So that it is the same everywhere, a
 //! script is limited by steps and bytes, never by time.
 
+mod caller;
 mod convert;
 mod library;
 mod redis;
 
+pub use caller::{Budget, Caller, Denial, Permit, is_script, publishes};
 pub use library::{Library, dump, restore};
 
 use crate::name::keyspace_of;
@@ -66,10 +69,9 @@ fn one_line(text: &str) -> Reply {
     Reply::err(text.replace(['\r', '\n'], " "))
 }
 
-/// Runs `EVAL script numkeys key... argument...`.
-pub(super) fn run(access: Access<'_, '_>, args: &Args, reach: Reach) -> Result<Reply, Reply> {
-    let script = args.get(1);
-    let parsed = header(script);
+/// Of `EVAL script numkeys key... argument...`: the script behind its first line, what that says, and `numkeys`.
+fn parse(args: &Args) -> Result<(&[u8], Header, usize), Reply> {
+    let parsed = header(args.get(1));
     let calls = parsed.as_ref().is_ok_and(|(_, header)| header.calls.is_some());
     let no_number = match calls {
         true => "ERR Bad number of keys provided",
@@ -82,7 +84,24 @@ pub(super) fn run(access: Access<'_, '_>, args: &Args, reach: Reach) -> Result<R
     if count > args.len() - 3 {
         return Err(Reply::err("ERR Number of keys can't be greater than number of args"));
     }
-    let (body, header) = parsed?;
+    parsed.map(|(body, header)| (body, header, count))
+}
+
+/// Runs a script as logs below feature level 4 mean it: it may call anything, and publishes nothing.
+pub(super) fn run(access: Access<'_, '_>, args: &Args, reach: Reach) -> Result<Reply, Reply> {
+    run_for(None, access, args, reach)
+}
+
+fn run_for(
+    caller: Option<&mut Caller<'_>>,
+    access: Access<'_, '_>,
+    args: &Args,
+    reach: Reach,
+) -> Result<Reply, Reply> {
+    let script = args.get(1);
+    let (body, header, count) = parse(args)?;
+    let budget = caller.as_ref().and_then(|caller| caller.budget);
+    let steps = budget.map_or(LIMITS.steps, |budget| budget.steps.min(LIMITS.steps));
     if matches!(access, Access::Read(_)) && header.writes == Some(true) {
         return Err(Reply::err("ERR Can not execute a script with write flag using *_ro command."));
     }
@@ -95,7 +114,8 @@ pub(super) fn run(access: Access<'_, '_>, args: &Args, reach: Reach) -> Result<R
     let mut redis = Redis::new(access, keys, reach, writes);
     let registry = Rc::new(Registry::default());
     redis.registry = header.calls.is_some().then(|| Rc::clone(&registry));
-    let mut vm = Vm::new(&mut redis, LIMITS);
+    redis.caller = caller;
+    let mut vm = Vm::new(&mut redis, Limits { steps, ..LIMITS });
     vm.seed(seed);
     let table = |range: core::ops::Range<usize>| {
         let values = range.map(|i| vm.heap().string(args.get(i))).collect();
@@ -118,14 +138,16 @@ pub(super) fn run(access: Access<'_, '_>, args: &Args, reach: Reach) -> Result<R
     };
     let reply = match done {
         Ok(value) => convert::reply(&value),
-        Err(Failure::Syntax(text)) => return Err(malformed(&text)),
+        Err(Failure::Syntax(text)) => malformed(&text),
         Err(Failure::Spent(what, line)) => Reply::err(format!(
             "ERR script ended in line {line}: {what}; what it wrote before stays"
         )),
         Err(Failure::Error(value, line)) => failed(&value, Some((line, script, &header))),
     };
+    // Reading the text takes its time, too.
+    let taken = steps - vm.steps() + script.len() as u64;
     drop(vm);
-    Ok(redis.finish(reply))
+    Ok(redis.finish(reply, taken))
 }
 
 /// An error that nothing in the script caught.

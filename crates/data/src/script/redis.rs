@@ -2,8 +2,9 @@
 
 use super::convert::{error, value};
 use super::library::Registry;
-use super::{Access, Reach};
+use super::{Access, Budget, Caller, Reach, publishes};
 use crate::spec::{Group, Run, Spec, arity_ok, keys, lookup};
+use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use lua::{Fault, Heap, Host, Value};
 use stdx::{Mutant, Planted, Prng};
@@ -40,6 +41,8 @@ const NUMBERS: [(&str, u32); 10] = [
     ("REDIS_VERSION_NUM", 0x0007_0204),
 ];
 const REDIS_VERSION: &str = "7.2.4";
+/// A command takes about as long as so many steps of a script.
+const CALL_STEPS: u64 = 50;
 
 /// As a script has it; `registers` if it is a library of functions.
 pub(super) fn library(heap: &Heap, registers: bool) -> Value {
@@ -58,7 +61,8 @@ pub(super) fn library(heap: &Heap, registers: bool) -> Value {
 
 /// What a script reaches beyond its own values.
 #[derive(Debug)]
-pub(super) struct Redis<'s, 'd> {
+pub(super) struct Redis<'s, 'd, 'c> {
+    pub(super) caller: Option<&'s mut Caller<'c>>,
     access: Access<'s, 'd>,
     /// KEYS.
     keys: Vec<&'s [u8]>,
@@ -76,19 +80,19 @@ pub(super) struct Redis<'s, 'd> {
 
 type Answer = Result<Reply, String>;
 
-impl<'s, 'd> Redis<'s, 'd> {
+impl<'s, 'd> Redis<'s, 'd, '_> {
     pub(super) fn new(
         access: Access<'s, 'd>,
         keys: Vec<&'s [u8]>,
         reach: Reach,
         writes: bool,
-    ) -> Redis<'s, 'd> {
+    ) -> Self {
         let (cx, planted) = match &access {
             Access::Read(view) => (view.cx(), view.planted()),
             Access::Write(writer) => (writer.cx(), writer.planted()),
         };
         let (resp3, seed, registry, unready) = (false, cx.seed, None, false);
-        Redis { access, keys, reach, writes, resp3, seed, planted, registry, unready }
+        Redis { caller: None, access, keys, reach, writes, resp3, seed, planted, registry, unready }
     }
 
     /// The library that is only being read, and not called yet.
@@ -96,8 +100,11 @@ impl<'s, 'd> Redis<'s, 'd> {
         self.registry.as_deref().filter(|registry| !registry.is_closed.get())
     }
 
-    /// What the client hears.
-    pub(super) fn finish(self, reply: Reply) -> Reply {
+    /// What the client hears of a script that took so many steps.
+    pub(super) fn finish(self, reply: Reply, steps: u64) -> Reply {
+        if let Some(caller) = self.caller {
+            caller.spend(steps, 0);
+        }
         if self.unready { Reply::Null } else { reply }
     }
 
@@ -117,8 +124,16 @@ impl<'s, 'd> Redis<'s, 'd> {
                 "ERR {name} command is not allowed with BLOCK option from scripts"
             ));
         }
-        if spec.is_write() && !self.writes {
+        if let Some(caller) = &mut self.caller {
+            caller.admit(spec, args)?;
+            caller.spend(CALL_STEPS, 0);
+        }
+        let publisher = self.caller.as_mut().filter(|_| publishes(args));
+        if (spec.is_write() || publisher.is_some()) && !self.writes {
             return Err("ERR Write commands are not allowed from read-only scripts.".into());
+        }
+        if let Some(caller) = publisher {
+            return caller.publish(args);
         }
         if let Run::Gateway = spec.run {
             return self.answer(spec, args);
@@ -130,6 +145,9 @@ impl<'s, 'd> Redis<'s, 'd> {
         }
         let bound = self.reach.bound(args);
         let args = bound.as_ref().unwrap_or(args);
+        if let Some(caller) = &mut self.caller {
+            caller.note(seed, args);
+        }
         match &mut self.access {
             Access::Write(writer) => Ok(writer.run(seed, args)),
             Access::Read(view) => view.run(seed, args).ok_or_else(|| {
@@ -204,35 +222,46 @@ impl<'s, 'd> Redis<'s, 'd> {
 
     /// `redis.call` and `redis.pcall`.
     fn call(&mut self, heap: &Heap, given: &[Value]) -> Result<Value, Fault> {
-        if given.is_empty() {
-            return Ok(error(
-                heap,
-                "ERR Please specify at least one argument for this redis lib call",
-            ));
-        }
-        let text = |value: &Value| match value {
-            Value::Number(number) => Some(lua::general(*number, 17, false).into_bytes()),
-            Value::String(text) => Some(text.to_vec()),
-            _ => None,
-        };
-        let Some(words) = given.iter().map(text).collect::<Option<Vec<_>>>() else {
-            let text = "ERR Lua redis lib command arguments must be strings or integers";
-            return Ok(error(heap, text));
-        };
-        let args: Args = words.into_iter().collect();
-        match self.execute(&args) {
+        let answer = command(given).map_err(String::from).and_then(|args| self.execute(&args));
+        let budget = self.caller.as_ref().and_then(|caller| caller.budget);
+        match answer {
             _ if self.unready => Err(Fault::Spent("what it read is being made ready")),
+            _ if budget.is_some_and(Budget::is_spent) => Err(Fault::Spent("it is not rehearsed")),
             Ok(reply) => Ok(value(heap, reply, self.resp3)),
             Err(text) => Ok(error(heap, &text)),
         }
     }
+
+    /// `redis.acl_check_cmd`.
+    fn may_call(&self, given: &[Value]) -> Result<Value, &'static str> {
+        let Some(caller) = &self.caller else { return Ok(Value::Bool(true)) };
+        let args = command(given)?;
+        let spec = lookup(args.name()).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
+        if !arity_ok(spec, &args) {
+            return Err("ERR Wrong number of args for redis.acl_check_cmd()");
+        }
+        Ok(Value::Bool((caller.permit)(spec, &args).is_ok()))
+    }
+}
+
+/// The command that a script means by these values.
+fn command(given: &[Value]) -> Result<Args, &'static str> {
+    if given.is_empty() {
+        return Err("ERR Please specify at least one argument for this redis lib call");
+    }
+    let words = given.iter().map(|value| match value {
+        Value::Number(number) => Ok(Cow::Owned(lua::general(*number, 17, false).into_bytes())),
+        Value::String(text) => Ok(Cow::Borrowed(&**text)),
+        _ => Err("ERR Lua redis lib command arguments must be strings or integers"),
+    });
+    words.collect()
 }
 
 fn is_error(value: &Value) -> bool {
     matches!(value, Value::Table(table) if !table.field("err").is_nil())
 }
 
-impl Host for Redis<'_, '_> {
+impl Host for Redis<'_, '_, '_> {
     fn call(&mut self, heap: &Heap, function: u8, given: &[Value]) -> Result<Vec<Value>, Fault> {
         let throw = |text: &str| Err(Fault::Thrown(error(heap, text)));
         let line = |name: &str| match given {
@@ -291,7 +320,8 @@ impl Host for Redis<'_, '_> {
                 [_] => return throw("ERR RESP version must be 2 or 3."),
                 _ => return throw("ERR redis.setresp() requires one argument."),
             },
-            "replicate_commands" | "acl_check_cmd" => Value::Bool(true),
+            "acl_check_cmd" => return self.may_call(given).map_or_else(throw, |it| Ok(vec![it])),
+            "replicate_commands" => Value::Bool(true),
             "breakpoint" => Value::Bool(false),
             _ => return Ok(Vec::new()), // Everything is replicated, and nobody debugs.
         };

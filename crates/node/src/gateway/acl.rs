@@ -3,11 +3,14 @@
 use super::Conn;
 use crate::api::ConnId;
 use crate::catalog::Change;
+use crate::level::CALLERS;
+use crate::message::GroupId;
+use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
 use crate::user::{DEFAULT, Denied, Rights, User, hashed};
 use alloc::borrow::Cow;
 use alloc::collections::VecDeque;
-use data::Spec;
+use data::{Group, Spec};
 use protocol::Effects;
 use stdx::{Instant, Now};
 use wire::resp::{Args, Reply};
@@ -93,7 +96,7 @@ impl Node {
     /// Whether [`Node::permit`] would let a command pass.
     pub(crate) fn permits(&self, id: ConnId, spec: &'static Spec, args: &Args) -> bool {
         let user = self.catalog().user(&self.gateway.conns[&id].user);
-        user.is_none_or(|user| user.check(spec, args).is_ok())
+        user.is_none_or(|user| self.allows(user, spec, args).is_ok())
     }
 
     /// Whether the connection's user may run a command.
@@ -106,37 +109,71 @@ impl Node {
     ) -> Result<(), Reply> {
         let name = &self.gateway.conns[&id].user;
         let Some(user) = self.catalog().user(name) else { return Ok(()) };
-        let Err(denied) = user.check(spec, args) else { return Ok(()) };
+        let Err(denied) = self.allows(user, spec, args) else { return Ok(()) };
         let name = name.clone();
-        let (object, error) = match &denied {
+        let object = denied.object(spec, args);
+        let error = match denied {
             Denied::Command => {
-                let what = data::full_name(spec, args);
-                let error =
-                    format!("NOPERM this user has no permissions to run the '{what}' command");
-                (what, error)
+                format!("NOPERM this user has no permissions to run the '{object}' command")
             }
-            Denied::Option(at) => {
-                let option = text(args.get(*at)).to_uppercase();
-                let why = "denied due to insufficient ACL permissions.";
-                (option.clone(), format!("ERR {option} option of SORT {why}"))
+            Denied::Option(_) => {
+                format!("ERR {object} option of SORT denied due to insufficient ACL permissions.")
             }
-            Denied::Key(at) | Denied::Channel(at) => {
-                let error = format!(
-                    "NOPERM this user has no permissions to access one of the {denied}s used as arguments"
-                );
-                (text(args.get(*at)), error)
-            }
+            Denied::Key(_) | Denied::Channel(_) => format!(
+                "NOPERM this user has no permissions to access one of the {denied}s used as arguments"
+            ),
         };
         self.deny(now, id, (&denied.to_string(), object), name);
         Err(Reply::err(error))
+    }
+
+    /// As [`User::check`]. Older nodes do not check what a script calls: among them it must all be allowed.
+    fn allows(&self, user: &User, spec: &'static Spec, args: &Args) -> Result<(), Denied> {
+        let unchecked = self.level < CALLERS && spec.group == Group::Scripting;
+        if unchecked && !spec.is_gateway() && !user.may_script() {
+            return Err(Denied::Command);
+        }
+        user.check(spec, args)
+    }
+
+    /// A connection's request to a group, which says whose scripts it has if it has any.
+    pub(super) fn with_caller(&self, id: ConnId, group: GroupId, mut asked: Operation) -> Operation {
+        if let Operation::Batch(items) = &mut asked
+            && items.iter().flat_map(Item::commands).any(data::script::is_script)
+            && self.level >= CALLERS
+            && !self.quorums.holds(group)
+        {
+            let user = self.catalog().user(&self.gateway.conns[&id].user);
+            let rights = |user: &User| Box::new(User { passwords: Vec::new(), ..user.clone() });
+            items.insert(0, Item::Caller(user.map(rights)));
+        }
+        asked
+    }
+
+    /// A group has answered such a request: takes what its scripts were refused off the replies, into the log.
+    pub(super) fn take_denials(&mut self, now: Now, id: ConnId, outcome: &mut Outcome) {
+        if let Outcome::Done(replies) = outcome
+            && !replies.is_empty()
+            && let Reply::Pairs(denials) = replies.remove(0)
+            && let Some(user) = self.gateway.conns.get(&id).map(|conn| conn.user.clone())
+        {
+            for denial in denials {
+                if let (Reply::Bulk(reason), Reply::Bulk(object)) = denial {
+                    self.deny(now, id, (&text(&reason), text(&object)), user.clone());
+                }
+            }
+        }
     }
 
     /// Notes a refusal; the same once more only counts.
     fn deny(&mut self, now: Now, id: ConnId, (reason, object): (&str, String), user: String) {
         let conn = &self.gateway.conns[&id];
         let client = conn.line(id, now).trim_end().to_owned();
-        let context =
-            if conn.multi.is_some() || conn.last == "exec" { "multi" } else { "toplevel" };
+        let context = match conn.busy {
+            Some(_) => "lua", // Whatever else it asks for was allowed before it was sent.
+            None if conn.multi.is_some() || conn.last == "exec" => "multi",
+            None => "toplevel",
+        };
         let most = usize::try_from(self.setting("acllog-max-len")).unwrap_or(0).min(MAX_DENIED);
         let log = &mut self.gateway.denied;
         let same = |old: &Refused| {
@@ -292,7 +329,7 @@ impl Node {
         if !data::arity_ok(spec, &command) {
             return Err(data::misused(spec, &command));
         }
-        Ok(match user.check(spec, &command) {
+        Ok(match self.allows(&user, spec, &command) {
             Ok(()) => Reply::ok(),
             Err(Denied::Command) => Reply::bulk(format!(
                 "This user has no permissions to run the '{}' command",

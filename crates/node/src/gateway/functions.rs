@@ -1,5 +1,5 @@
 //! FUNCTION, and FCALL: libraries of functions are the catalog's, so that every node knows them, also after a restart.
-//! FCALL becomes a script that has its library (`data::script`): what is executed is in the log.
+//! FCALL becomes a script that has its library (`data::script`): groups know nothing of libraries.
 //!
 //! A node that has not heard yet of a new version calls the one before. A function that it does not know it asks for.
 

@@ -279,7 +279,10 @@ impl Node {
         };
         match op.owner {
             Owner::Conn(conn, part) => {
-                let outcome = self.take_index(&op, outcome);
+                let mut outcome = self.take_index(&op, outcome);
+                if op.operation.has_scripts() {
+                    self.take_denials(now, conn, &mut outcome);
+                }
                 self.part_done(now, conn, part, outcome, out);
             }
             Owner::Rebuild(group) => self.rebuild_step(now, group, &outcome, out),

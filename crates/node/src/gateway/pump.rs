@@ -389,7 +389,7 @@ impl Node {
             .collect();
         for (i, (group, _, operation)) in parts.into_iter().enumerate() {
             let owner = Owner::Conn(id, i);
-            let operation = self.with_index(id, group, operation);
+            let operation = self.with_index(id, group, self.with_caller(id, group, operation));
             let number = self.request(now, group, (owner, write, operation), out);
             let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
             match conn.busy.as_mut().and_then(|busy| busy.parts.get_mut(i)) {

@@ -1,6 +1,5 @@
 //! SCRIPT, and scripts by the digests of their texts. A node keeps those that its own clients sent it: one that it
-//! does not know is answered with NOSCRIPT, upon which clients send the text. The log always has the text
-//! (`data::script`).
+//! does not know is answered with NOSCRIPT, upon which clients send the text. A group is always sent the text.
 
 use super::finish::batch;
 use super::pump::Known;

@@ -225,6 +225,7 @@ impl Node {
             },
             Item::Exec { .. } => refuse("transactions are"),
             Item::Index => refuse("an index is"),
+            Item::Caller(_) | Item::Effects { .. } => refuse("scripts are"),
         };
         let commands = match operation {
             Operation::Batch(items) | Operation::BatchFull(items) => {

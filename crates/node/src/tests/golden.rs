@@ -49,6 +49,8 @@ fn parted() -> Contract {
 
 fn operations() -> Vec<(&'static str, Operation)> {
     let exec = Item::Exec { watches: vec![(bytes("k"), 9)], commands: vec![args("INCR k")] };
+    let reply = Box::new(Reply::Int(2));
+    let effects = Item::Effects { commands: vec![args("INCR k")], seeds: vec![7], reply };
     let name = || String::from("account");
     let create = Change::Create { name: name(), contract: Contract::default() };
     let refusal = Refusal { epoch: 5, keys: 6, holder: "default".into() };
@@ -66,6 +68,8 @@ fn operations() -> Vec<(&'static str, Operation)> {
         ("mix", Operation::Catalog(Change::Mix { name: name() })),
         ("batch full", Operation::BatchFull(vec![Item::Command(["get", "a"].iter().collect())])),
         ("batch with index", Operation::Batch(vec![Item::Index, Item::Command(args("GET k"))])),
+        ("batch with caller", Operation::Batch(vec![Item::Caller(Some(Box::default()))])),
+        ("batch of effects", Operation::Batch(vec![effects])),
     ]
     .into_iter()
     .chain(backups())

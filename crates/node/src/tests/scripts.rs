@@ -103,8 +103,8 @@ fn a_script_wakes_who_waits_for_a_key_that_it_did_not_name() {
 }
 
 #[test]
-fn users_run_scripts_who_may_do_what_scripts_can() {
-    let mut trio = trio();
+fn among_older_nodes_users_run_scripts_who_may_do_what_scripts_can() {
+    let mut trio = Trio::with(1 << 20, |node| Config { level: 3, ..whole(node) });
     let rules = [
         "ACL SETUSER all on >x ~* +@all",
         "ACL SETUSER some on >x ~* +@all -flushdb",
@@ -134,4 +134,54 @@ fn loses_keys(planted: Planted) -> bool {
 fn what_a_script_has_written_is_there() {
     assert!(!loses_keys(Planted::NONE));
     assert!(loses_keys(Planted::one(Mutant::ScriptStrays)), "the planted bug is not found");
+}
+
+#[test]
+fn each_call_of_a_script_is_checked() {
+    let disk = |node| on_disk(config(node));
+    for mut trio in [trio(), Trio::with(1 << 20, disk)] {
+        assert_eq!(trio.run(0, 1, &["ACL SETUSER a on >x ~a* &c +@all -del"]), "+OK");
+        trio.turns(200);
+        for n in 0..3 {
+            let call = |verb: &str, words: &str| format!("{verb} return(redis.call({words})) 1 a");
+            assert_eq!(trio.run(n, 2, &["AUTH a x", &call("EVAL", "'set','a',1")]), "+OK +OK");
+            for (verb, words, object) in [
+                ("EVAL", "'del','a'", "$3 del"),
+                ("EVAL", "'set','b',1", "$1 b"),
+                ("EVAL", "'publish','d',1", "$1 d"),
+                ("EVAL_RO", "'get','z'", "$1 z"),
+            ] {
+                let refused = trio.run(n, 2, &[&call(verb, words)]);
+                assert!(refused.starts_with("-ERR The user executing the script"), "{refused}");
+                let log = trio.run(n, 1, &["ACL LOG 1"]);
+                assert!(log.contains(&format!("lua $6 object {object}")), "{log}");
+            }
+            let queued = trio.run(n, 2, &["MULTI", &call("EVAL", "'del','a'"), "EXEC"]);
+            assert!(queued.contains("*1 -ERR The user executing"), "{queued}");
+            let asks = "EVAL return{redis.acl_check_cmd('get','a'),redis.acl_check_cmd('get','b')} 0";
+            assert_eq!(trio.run(n, 2, &[asks]), "*2 :1 $-1");
+        }
+        assert_eq!(trio.run(0, 1, &["MGET a b"]), "*2 $1 1 $-1");
+    }
+}
+
+#[test]
+fn what_a_script_publishes_is_heard_once_at_each_node() {
+    let disk = |node| on_disk(config(node));
+    for mut trio in [trio(), Trio::with(1 << 20, disk)] {
+        (0..3).for_each(|n| _ = trio.run(n, 2, &["SUBSCRIBE c"]));
+        trio.replies.clear();
+        trio.commands(1, 1, &["EVAL return(redis.call('publish','c','m')) 0"]);
+        trio.turns(1_000);
+        (0..3).for_each(|n| assert_eq!(trio.given(n, 2), "*3 $7 message $1 c $1 m"));
+    }
+}
+
+#[test]
+fn a_pipeline_too_long_for_one_rehearsal_is_answered_whole() {
+    let mut trio = trio();
+    let script = "for i=1,3e5 do end return redis.call('incr','n')";
+    let commands = vec![["EVAL", script, "0"].iter().collect(); 12];
+    let counted: Vec<String> = (1..=12).map(|n| format!(":{n}")).collect();
+    assert_eq!(trio.run_all(1, ConnId(1), commands), counted.join(" "));
 }

@@ -11,12 +11,9 @@ fn options() -> Options {
 fn collections_are_linearizable() {
     crate::quiet();
     let (mut covering, mut counters) = (0, Counters::default());
-    // Seed 0 gets no verdict: the search for an order gives up.
-    for seed in 1..21 {
+    for seed in 0..20 {
         let report = run_seed(seed, options());
-        if !report.verdict.is_ok() {
-            println!("{seed} {:?} {}", report.profile, report.verdict);
-        }
+        assert!(report.verdict.is_ok(), "seed {seed}, {:?}: {}", report.profile, report.verdict);
         covering += u64::from(report.covers);
         counters.merge(&report.counters);
     }

@@ -11,6 +11,7 @@ mod mutants;
 mod promises;
 mod quorums;
 mod rates;
+mod scripts;
 mod seeds;
 mod sessions;
 mod shrinking;

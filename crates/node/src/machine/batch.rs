@@ -1,0 +1,220 @@
+//! A connection's commands and transactions, executed in order.
+
+use super::{Keys, Replies, Stage, weight};
+use crate::proposal::Item;
+use crate::tables::out_of_memory;
+use crate::user::User;
+use data::script::{Caller, Denial, publishes};
+use data::{Context, Db, Spec, Unready};
+use stdx::{Bytes, Prng};
+use wire::resp::{Args, Reply};
+
+impl Item {
+    /// The keys that must not have changed, and the modify index seen.
+    pub(crate) fn watches(&self) -> &[(Bytes, u64)] {
+        if let Item::Exec { watches, .. } = self { watches } else { &[] }
+    }
+
+    /// The commands of the item.
+    pub fn commands(&self) -> impl Iterator<Item = &Args> {
+        match self {
+            Item::Command(args) => core::slice::from_ref(args).iter(),
+            Item::Exec { commands, .. } | Item::Effects { commands, .. } => commands.iter(),
+            Item::Index | Item::Caller(_) => [].iter(),
+        }
+    }
+
+    /// Of a batch with scripts: where [`Item::Caller`] stands, and whom it names.
+    pub(crate) fn caller(items: &[Item]) -> Option<(usize, Option<&User>)> {
+        match items {
+            [Item::Caller(user), ..] => Some((0, user.as_deref())),
+            [Item::Index, Item::Caller(user), ..] => Some((1, user.as_deref())),
+            _ => None,
+        }
+    }
+
+    fn effects(effects: Vec<(u64, Args)>, reply: Reply) -> Item {
+        let (seeds, commands) = effects.into_iter().unzip();
+        Item::Effects { commands, seeds, reply: Box::new(reply) }
+    }
+
+    fn watches_hold(&self, db: &Db, cx: Context) -> bool {
+        self.watches().iter().all(|(key, modified)| db.modified(key, cx.now_ms) == *modified)
+    }
+
+    fn execute(
+        &self,
+        db: &mut Db,
+        cx: Context,
+        mut run: impl FnMut(&mut Db, Context, &Args) -> Reply,
+    ) -> Reply {
+        match self {
+            Item::Command(args) => run(db, cx, args),
+            Item::Index => Reply::int(cx.index),
+            Item::Caller(_) => Reply::Null,
+            Item::Exec { .. } if !self.watches_hold(db, cx) => Reply::NullArray,
+            Item::Exec { commands, .. } => {
+                Reply::Array(seeded(cx, commands).map(|(cx, args)| run(db, cx, args)).collect())
+            }
+            Item::Effects { commands, seeds, reply } => {
+                for (args, seed) in commands.iter().zip(seeds).filter(|(it, _)| !publishes(it)) {
+                    run(db, Context { seed: *seed, ..cx }, args);
+                }
+                Reply::clone(reply)
+            }
+        }
+    }
+
+    fn read(
+        &self,
+        db: &Db,
+        cx: Context,
+        mut run: impl FnMut(Context, &Args) -> Result<Reply, Unready>,
+    ) -> Result<Reply, Unready> {
+        match self {
+            Item::Command(args) => run(cx, args),
+            Item::Index => Ok(Reply::int(cx.index)),
+            Item::Caller(_) | Item::Effects { .. } => Ok(Reply::Null),
+            Item::Exec { .. } if !self.watches_hold(db, cx) => Ok(Reply::NullArray),
+            Item::Exec { commands, .. } => {
+                let replies = seeded(cx, commands).map(|(cx, args)| run(cx, args));
+                replies.collect::<Result<_, _>>().map(Reply::Array)
+            }
+        }
+    }
+}
+
+/// Each with a seed of its own, which follows from the one before.
+fn seeded<T>(mut cx: Context, all: &[T]) -> impl Iterator<Item = (Context, &T)> {
+    all.iter().map(move |one| {
+        let own = cx;
+        cx.seed = Prng::new(cx.seed).next_u64();
+        (own, one)
+    })
+}
+
+/// The first key that each command names, if it names any: good enough for a hint.
+fn named(items: &[Item]) -> impl Iterator<Item = &[u8]> {
+    items.iter().flat_map(Item::commands).filter_map(|args| args.try_get(1))
+}
+
+fn permit(user: Option<&User>) -> impl Fn(&'static Spec, &Args) -> Result<(), Denial> {
+    /// So much of a key's name is told: refusals are remembered with the replies.
+    const TOLD: usize = 128;
+    move |spec, args| {
+        let checked = user.map_or(Ok(()), |user| user.check(spec, args));
+        checked.map_err(|denied| Denial {
+            reason: denied.to_string(),
+            object: denied.object(spec, args).chars().take(TOLD).collect(),
+        })
+    }
+}
+
+/// The reply to [`Item::Caller`].
+fn denials(caller: &Caller<'_>) -> Reply {
+    let told = |it: &Denial| (Reply::bulk(&it.reason), Reply::bulk(&it.object));
+    Reply::Pairs(caller.denials.iter().map(told).collect())
+}
+
+impl Keys {
+    /// Executes items until their replies are long; those that add are refused if memory is `full`.
+    pub(super) fn batch(
+        &mut self,
+        cx: Context,
+        (items, full): (&[Item], bool),
+        published: &mut Vec<Args>,
+        stage: Option<&mut Stage>,
+    ) -> Vec<Reply> {
+        if Item::caller(items).is_some() {
+            return self.scripted(cx, (items, full), published, stage);
+        }
+        self.db.touch(named(items));
+        let mut replies = Replies::new(items.len(), &self.db);
+        for (cx, item) in seeded(cx, items) {
+            if replies.full() {
+                break;
+            }
+            if full && item.may_add() {
+                replies.push(out_of_memory(item));
+                continue;
+            }
+            replies.push(item.execute(&mut self.db, cx, data::execute));
+            item.commands().for_each(|args| self.serve(cx, args));
+            if let Item::Effects { commands, .. } = item {
+                published.extend(commands.iter().filter(|args| publishes(args)).cloned());
+            }
+        }
+        replies.list
+    }
+
+    /// A batch with scripts. On a stage it leaves there the items that do the same without any.
+    fn scripted(
+        &mut self,
+        cx: Context,
+        (items, full): (&[Item], bool),
+        published: &mut Vec<Args>,
+        mut stage: Option<&mut Stage>,
+    ) -> Vec<Reply> {
+        let (at, user) = Item::caller(items).expect("it has scripts");
+        let permit = permit(user);
+        let mut caller = Caller::new(&permit, stage.as_ref().map(|stage| stage.budget));
+        let mut replies = Replies::new(items.len(), &self.db);
+        for (cx, item) in seeded(cx, items) {
+            let begun = replies.list.len() > at + 1;
+            if replies.full() || begun && caller.budget.is_some_and(Stage::is_enough) {
+                break;
+            }
+            let reply = match full && item.may_add() {
+                true => out_of_memory(item),
+                false => item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args)),
+            };
+            caller.spend(0, weight(&reply));
+            let effects = core::mem::take(&mut caller.effects);
+            if let Some(stage) = &mut stage {
+                // Who waits is served as the replicas will, which see the effects only.
+                effects.iter().for_each(|(_, args)| self.serve(cx, args));
+                let instead = || Item::effects(effects, reply.clone());
+                stage.items.push(if *item == Item::Index { Item::Index } else { instead() });
+            } else {
+                item.commands().for_each(|args| self.serve(cx, args));
+                published.extend(effects.into_iter().map(|(_, args)| args));
+            }
+            replies.push(reply);
+        }
+        replies.list[at] = denials(&caller);
+        if let Some((stage, budget)) = stage.zip(caller.budget) {
+            stage.items[at] = Item::effects(Vec::new(), denials(&caller));
+            stage.budget = budget;
+        }
+        replies.list
+    }
+
+    /// Answers items that only read, until their replies are long.
+    pub(super) fn read_batch(&self, cx: Context, items: &[Item]) -> Result<Vec<Reply>, Unready> {
+        let Some((at, user)) = Item::caller(items) else {
+            return self.read_all(cx, items, |cx, args| data::read(&self.db, cx, args));
+        };
+        let permit = permit(user);
+        let mut caller = Caller::new(&permit, None);
+        let mut replies = self.read_all(cx, items, |cx, args| caller.read(&self.db, cx, args))?;
+        replies[at] = denials(&caller);
+        Ok(replies)
+    }
+
+    fn read_all(
+        &self,
+        cx: Context,
+        items: &[Item],
+        mut run: impl FnMut(Context, &Args) -> Result<Reply, Unready>,
+    ) -> Result<Vec<Reply>, Unready> {
+        self.db.touch(named(items));
+        let mut replies = Replies::new(items.len(), &self.db);
+        for (cx, item) in seeded(cx, items) {
+            if replies.full() {
+                break;
+            }
+            replies.push(item.read(&self.db, cx, &mut run)?);
+        }
+        Ok(replies.list)
+    }
+}

@@ -1,0 +1,136 @@
+//! Two machines: one applies what it has rehearsed, the other runs every script itself.
+
+use super::*;
+use crate::proposal::{Outcome, Session};
+use data::Db;
+use stdx::{NodeId, Planted, Prng, WallClock};
+use wire::resp::{Args, Reply};
+
+fn machine() -> Machine {
+    Machine::keyspace(Db::default(), Planted::NONE)
+}
+
+fn eval(script: &str) -> Args {
+    ["EVAL", script, "0"].iter().collect()
+}
+
+fn batch(mut items: Vec<Item>) -> Operation {
+    if items.iter().flat_map(Item::commands).any(data::script::is_script) {
+        items.insert(0, Item::Caller(None));
+    }
+    Operation::Batch(items)
+}
+
+fn body(sequence: u64, operation: Operation) -> Body {
+    let session = Session { node: NodeId(1), life: 1, sequence, low_water: 0 };
+    Body { session: Some(session), epoch: 0, operation }
+}
+
+/// One round: each request as it was proposed, and as it is in the log.
+fn round(leader: &mut Machine, bodies: &mut VecDeque<Body>, at: u64) -> Vec<(Proposal, Proposal)> {
+    let (before, mut asked) = (leader.digest(), Vec::new());
+    let payloads = leader.rehearse(1, bodies, &mut |body| {
+        let seed = Prng::new(at + asked.len() as u64).next_u64();
+        asked.push(Proposal { stamp: WallClock(at * 10_000), seed, limit: 8 << 20, body });
+        asked[asked.len() - 1].clone()
+    });
+    assert_eq!(leader.digest(), before, "a rehearsal has left a trace");
+    leader.keys().unwrap().db.check_all();
+    let logged = payloads.iter().map(|payload| seal::open(1, payload, Planted::NONE).unwrap());
+    asked.into_iter().zip(logged).collect()
+}
+
+fn command(prng: &mut Prng) -> Args {
+    const PLAIN: [&str; 8] = [
+        "INCR n",
+        "SET t 1 PX 15",
+        "SADD s a b c d e f",
+        "SPOP s",
+        "RPUSH q x",
+        "DEL n t",
+        "GET n",
+        "FLUSHDB",
+    ];
+    const SCRIPTS: [&str; 8] = [
+        "return redis.call('set','n',(redis.call('get','n') or 0) + 2)",
+        "return {redis.call('spop','s'), redis.call('smembers','s'), math.random(1000)}",
+        "return redis.call('rpush','q',redis.call('llen','q'))",
+        "redis.call('append','t','x') return redis.call('pttl','t')",
+        "redis.call('incr','n') return redis.call('lpush','n',1)",
+        "for i=1,200 do redis.call('hset','h',math.random(2000),i) end return redis.call('hlen','h')",
+        "redis.call('publish','c',redis.call('dbsize')) return redis.call('keys','*')",
+        "redis.call('flushdb') return redis.call('dbsize')",
+    ];
+    let of = if prng.chance(1, 10) { 8 } else { 7 };
+    let which = prng.index(of);
+    if prng.chance(1, 2) { eval(SCRIPTS[which]) } else { PLAIN[which].split(' ').collect() }
+}
+
+fn operation(prng: &mut Prng, db: &Db) -> Operation {
+    let commands: Vec<Args> = (0..prng.range(1, 3)).map(|_| command(prng)).collect();
+    match prng.below(12) {
+        0 => Operation::Wait { args: "BLPOP q 0.05".split(' ').collect(), over: Vec::new() },
+        1 => Operation::Fence { name: "other".into(), epoch: 1 },
+        2 | 3 => {
+            let watches = vec![(Bytes::from(&b"t"[..]), db.modified(b"t", 0))];
+            batch(vec![Item::Exec { watches, commands }])
+        }
+        4 => batch(commands.into_iter().map(Item::Command).collect()).without_room(),
+        _ => batch(commands.into_iter().map(Item::Command).collect()),
+    }
+}
+
+#[test]
+fn effects_do_what_their_scripts_would() {
+    let (mut replaced, mut kept) = (0, 0);
+    for seed in 0..40 {
+        let prng = &mut Prng::new(seed);
+        let (mut leader, mut twin, mut bodies) = (machine(), machine(), VecDeque::new());
+        for at in 1..60 {
+            for number in 0..prng.range(1, 5) {
+                let body = body(10 * at + number, operation(prng, &twin.keys().unwrap().db));
+                bodies.extend(vec![body; if prng.chance(1, 10) { 2 } else { 1 }]);
+            }
+            for (asked, logged) in round(&mut leader, &mut bodies, at) {
+                let is_replaced = asked.body != logged.body;
+                replaced += usize::from(is_replaced);
+                kept += usize::from(logged.body.operation.has_scripts());
+                let index = leader.applied() + 1;
+                let expected = twin.apply(index, if is_replaced { &asked } else { &logged });
+                assert_eq!(leader.apply(index, &logged), expected, "seed {seed}: {asked:?}");
+                assert_eq!(leader.take_published(), twin.take_published(), "seed {seed}");
+                assert_eq!(leader.take_news(), twin.take_news(), "seed {seed}");
+                assert_eq!(leader.digest(), twin.digest(), "seed {seed}: {asked:?}");
+            }
+        }
+    }
+    assert!(replaced > 3_000 && kept > 100, "{replaced} replaced, {kept} kept");
+}
+
+#[test]
+fn what_is_too_much_to_rehearse_goes_as_text_and_ends_the_round() {
+    for script in [
+        "pcall(function() for i=1,3e6 do end end) return 7",
+        "for i=1,40 do redis.pcall('set','k',('x'):rep(1e5)) end return 7",
+        "redis.call('flushdb') return 7",
+    ] {
+        let both = [script, "return 8"].map(|it| batch(vec![Item::Command(eval(it))]));
+        let mut bodies = (1..).zip(both).map(|(number, it)| body(number, it)).collect();
+        let mut leader = machine();
+        let [(asked, logged)] = &round(&mut leader, &mut bodies, 1)[..] else { panic!("{script}") };
+        assert_eq!((&asked.body, bodies.len()), (&logged.body, 1), "{script}");
+        let replies = vec![Reply::Pairs(Vec::new()), Reply::Int(7)];
+        assert_eq!(leader.apply(1, logged), Outcome::Done(replies), "{script}");
+    }
+}
+
+/// An entry that no replica could read would end the group.
+#[test]
+fn the_deepest_reply_can_be_read_from_the_log() {
+    for depth in 10..20 {
+        let commands = vec![eval(&format!("local t=1 for i=1,{depth} do t={{t}} end return t"))];
+        let asked = body(1, batch(vec![Item::Exec { watches: Vec::new(), commands }]));
+        let round = round(&mut machine(), &mut [asked].into(), 1);
+        assert!(!round[0].1.body.operation.has_scripts());
+    }
+}
