@@ -110,6 +110,7 @@ fn config(node: u64) -> Config {
         heartbeat: Duration::from_millis(50),
         detector: node::Detector::default(),
         replace_after: None,
+        rebalance: false,
         snapshot_bytes: 64 << 20,
         transfer_rate: 0,
         chunk_bytes: 256 << 10,

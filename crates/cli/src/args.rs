@@ -235,6 +235,11 @@ pub(crate) struct Nodes {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeVerb {
+    /// Run the first node of a new cluster here, which all others join; the same line starts it again later
+    Bootstrap {
+        #[command(flatten)]
+        serve: Serve,
+    },
     /// Run a new node here, which joins a cluster that runs; the same line starts it again later
     ///
     /// As `atoll serve` does, with a `seed` in the configuration: the cluster is asked once, when the folder is empty.
@@ -268,6 +273,16 @@ pub(crate) enum NodeVerb {
         /// The number of the other
         #[arg(long, value_name = "NODE")]
         by: u64,
+        /// Only tell what would be moved
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Let a node hold so many times the replicas of one with weight 1; they move at once
+    Weight {
+        /// Its number
+        node: u64,
+        /// 1 to 16
+        weight: u32,
         /// Only tell what would be moved
         #[arg(long)]
         dry_run: bool,

@@ -16,6 +16,8 @@ use toml::Spanned;
 mod identity;
 mod tls;
 
+pub(crate) use identity::Begin;
+
 /// A node's configuration, checked.
 #[derive(Debug)]
 pub(crate) struct Config {
@@ -37,6 +39,7 @@ pub(crate) struct Config {
     pub(crate) default_contract: Option<Contract>,
     pub(crate) detector: node::Detector,
     pub(crate) replace_after: Option<Duration>,
+    pub(crate) rebalance: bool,
     pub(crate) clock_error: Option<Duration>,
     pub(crate) request_timeout: Duration,
     pub(crate) requirepass: Option<String>,
@@ -117,6 +120,7 @@ struct File {
     detector: node::Detector,
     #[serde(default, deserialize_with = "span")]
     replace_after: Option<Duration>,
+    rebalance: Option<bool>,
     #[serde(default, deserialize_with = "span")]
     clock_error: Option<Duration>,
     #[serde(default, deserialize_with = "span")]
@@ -145,12 +149,11 @@ struct File {
 }
 
 impl Config {
-    /// Reads and checks the text of `file`; a `seed` wins over the one that it names.
-    pub(crate) fn parse(file: &str, text: &str, seed: Option<&str>) -> Result<Config, ConfigError> {
+    /// Reads and checks the text of `file`.
+    pub(crate) fn parse(file: &str, text: &str, begin: Begin<'_>) -> Result<Config, ConfigError> {
         let source = Source { file, text };
         let mut read: File = toml::from_str(text)
             .map_err(|e| source.error(e.span(), e.message().trim_end().to_owned()))?;
-        read.seed = seed.map(str::to_owned).or(read.seed);
         let cluster = source.needed(
             "cluster",
             read.cluster.take(),
@@ -164,7 +167,7 @@ impl Config {
         let listen = "an address to listen on, such as \"127.0.0.1:7001\"";
         let client = source.needed("client", read.client, listen)?;
         let peer = source.needed("peer", read.peer, listen)?;
-        let (node, address) = source.identity(&read, (client, peer))?;
+        let (node, address) = source.identity(&mut read, begin, (client, peer))?;
         if let Some(password) = &read.requirepass
             && password.get_ref().is_empty()
         {
@@ -193,6 +196,7 @@ impl Config {
             default_contract,
             detector: read.detector,
             replace_after: read.replace_after,
+            rebalance: read.rebalance.unwrap_or(true),
             clock_error: read.clock_error,
             request_timeout: read.request_timeout.unwrap_or(nodes::REQUEST_TIMEOUT),
             requirepass: read.requirepass.map(Spanned::into_inner),

@@ -70,7 +70,7 @@ fn run(args: Args) -> Result<ExitCode, Failure> {
     let done = |()| ExitCode::SUCCESS;
     match args.command {
         Command::Dev(args) => dev::run(&args).map(done),
-        Command::Serve(args) => serve::run(&args, None).map(done),
+        Command::Serve(args) => serve::run(&args, config::Begin::Configured).map(done),
         Command::Keyspace(args) => keyspace::run(&args).map(done),
         Command::Node(args) => membership::run(&args).map(done),
         Command::Top(args) => top::run(&args).map(done),

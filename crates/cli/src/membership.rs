@@ -2,16 +2,18 @@
 
 use crate::args::{How, NodeVerb, Nodes};
 use crate::client::{Client, Fields, text};
+use crate::config::Begin;
 use crate::{Failure, out, serve};
 use wire::resp::Reply;
 
 pub(crate) fn run(args: &Nodes) -> Result<(), Failure> {
     let client = || Client::connect(&args.addr, args.password.as_deref());
     match &args.verb {
-        NodeVerb::Join { .. } if args.password.is_some() => {
-            Err("the configuration of a node that joins has the password: `requirepass`".into())
+        NodeVerb::Bootstrap { .. } | NodeVerb::Join { .. } if args.password.is_some() => {
+            Err("the configuration of a node has the password: `requirepass`".into())
         }
-        NodeVerb::Join { seed, serve } => serve::run(serve, Some(seed)),
+        NodeVerb::Join { seed, serve } => serve::run(serve, Begin::Join(seed)),
+        NodeVerb::Bootstrap { serve } => serve::run(serve, Begin::Bootstrap),
         NodeVerb::List => list(&mut client()?),
         NodeVerb::Decommission { node, how } => {
             change(&mut client()?, &["DECOMMISSION", &node.to_string()], *how)
@@ -19,6 +21,10 @@ pub(crate) fn run(args: &Nodes) -> Result<(), Failure> {
         NodeVerb::Leave { dry_run } => change(&mut client()?, &["LEAVE"], only(*dry_run)),
         NodeVerb::Replace { node, by, dry_run } => {
             let words = ["REPLACE", &node.to_string(), "BY", &by.to_string()];
+            change(&mut client()?, &words, only(*dry_run))
+        }
+        NodeVerb::Weight { node, weight, dry_run } => {
+            let words = ["WEIGHT", &node.to_string(), &weight.to_string()];
             change(&mut client()?, &words, only(*dry_run))
         }
         NodeVerb::Rebalance { how } => change(&mut client()?, &["REBALANCE"], *how),
@@ -78,7 +84,8 @@ fn held(client: &mut Client, name: &str, from: &str, to: &str) -> Option<u64> {
     })
 }
 
-const COLUMNS: [&str; 7] = ["node", "state", "replicas", "catalog", "client", "peer", "zone"];
+const COLUMNS: [&str; 9] =
+    ["node", "state", "replicas", "catalog", "client", "peer", "bytes", "weight", "zone"];
 
 fn list(client: &mut Client) -> Result<(), Failure> {
     let Reply::Array(nodes) = client.ask(&["NODE", "LIST"])? else {

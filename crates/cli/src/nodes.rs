@@ -40,6 +40,7 @@ pub(crate) fn config(cluster: &str, node: NodeId, members: Vec<node::Member>) ->
         heartbeat: HEARTBEAT,
         detector: node::Detector::default(),
         replace_after: None,
+        rebalance: true,
         snapshot_bytes: SNAPSHOT_BYTES,
         transfer_rate: TRANSFER_RATE,
         chunk_bytes: CHUNK_BYTES,

@@ -1,7 +1,7 @@
 //! `atoll serve`: one node of a cluster of processes.
 
 use crate::args::Serve;
-use crate::config::{self, Config};
+use crate::config::{self, Begin, Config};
 use crate::logging::{self, Format, Level};
 use crate::seed::Seed;
 use crate::{Failure, client, memory, nodes};
@@ -10,12 +10,11 @@ use server::{Addresses, Listeners, NodeOptions, Secured, TlsFiles};
 /// Segments of the log that are kept ready: with the one in use, what is written between two snapshots.
 const SEGMENTS_AHEAD: usize = 4;
 
-/// With a `seed` the node joins the cluster of that one, whatever its configuration says of whom to ask.
-pub(crate) fn run(args: &Serve, seed: Option<&str>) -> Result<(), Failure> {
+pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let file = &args.config;
     let text = std::fs::read_to_string(file)
         .map_err(|e| format!("cannot read the configuration {}: {e}", file.display()))?;
-    let config = Config::parse(&file.display().to_string(), &text, seed);
+    let config = Config::parse(&file.display().to_string(), &text, begin);
     let config = config.map_err(|e| e.to_string())?;
     let level = config.log_level.unwrap_or(Level::Info);
     logging::start(args.log, level, config.log_format.unwrap_or(Format::Text));
@@ -71,6 +70,7 @@ fn options(file: Config) -> NodeOptions {
     config.zone = file.zone;
     config.detector = file.detector;
     config.replace_after = file.replace_after;
+    config.rebalance = file.rebalance;
     config.request_timeout = file.request_timeout;
     config.clients.requirepass = file.requirepass;
     config.clients.cluster_mode = file.cluster_mode;

@@ -47,7 +47,7 @@ pub(crate) fn run(args: &Top) -> Result<(), Failure> {
     }
 }
 
-/// Asks every node about the partitions that it leads.
+/// Asks every node about the partitions that it leads, and those over quorums that its clients use.
 fn look(args: &Top) -> Result<Vec<String>, Failure> {
     let password = args.password.as_deref();
     let Reply::Array(nodes) = Client::connect(&args.addr, password)?.ask(&["NODE", "LIST"])? else {
@@ -98,7 +98,7 @@ impl Row {
 /// The busiest first, and the advice below.
 fn lines(mut rows: Vec<Row>) -> Vec<String> {
     rows.sort_by(|a, b| b.rate.cmp(&a.rate).then(a.cells.cmp(&b.cells)));
-    let heads = ["partition", "led by", "reads/s", "writes/s", "hot keys"];
+    let heads = ["partition", "node", "reads/s", "writes/s", "hot keys"];
     let mut cells = vec![heads.map(str::to_owned).to_vec()];
     cells.extend(rows.iter().map(|row| row.cells.clone()));
     let advice = rows.iter().filter_map(|row| {

@@ -228,6 +228,8 @@ pub struct Config {
     pub detector: Detector,
     /// A node that is silent for so long is given up by itself: what it holds is made anew on others. None: never.
     pub replace_after: Option<Duration>,
+    /// Whether replicas are spread anew when this node joins, or is first seen in its zone.
+    pub rebalance: bool,
     /// A group is snapshotted when its log holds more bytes than this and than its state.
     pub snapshot_bytes: u64,
     /// Snapshots leave this node for its peers no faster than so many bytes a second; 0: as fast as they can.

@@ -230,8 +230,8 @@ pub(crate) enum What {
         /// Whether something may have been done without an answer.
         write: bool,
     },
-    /// One command over several groups, each key by itself.
-    Spread(Merge),
+    /// One command over several groups, each key by itself; and the keys that strayed when it was routed.
+    Spread(Merge, Option<Box<crate::catalog::Stray>>),
     /// WATCH: one part per group, a modify index per key.
     Watch,
     /// The catalog is asked to announce a keyspace.

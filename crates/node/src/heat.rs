@@ -8,9 +8,8 @@
 //!
 //! Nothing here is replicated, and nothing depends on it but advice, and splits that are right wherever they are made.
 
-use crate::catalog::{Cut, Keyspace, own};
-use crate::group::Group;
-use crate::message::GroupId;
+use crate::catalog::{Cut, own};
+use crate::message::{GroupId, Replica};
 use crate::proposal::{Item, Operation};
 use crate::state::Node;
 use alloc::string::String;
@@ -188,25 +187,27 @@ pub(crate) fn middle(mut keys: Vec<&[u8]>) -> Option<String> {
 const BUSY: u64 = 1000;
 
 impl Node {
-    /// How much the partitions that are led here have to do, the busiest first.
+    /// How much the partitions that are led here have to do, and what this node's clients ask of those over quorums;
+    /// the busiest first.
     pub fn traffic(&self, now: Now) -> Vec<Traffic> {
         let led = self.groups().filter(|(_, group)| group.raft.is_leading());
-        let served = led.filter(|(_, group)| group.machine.keys().is_some());
-        let one = |(id, group): (GroupId, &Group)| {
-            let (reads, writes) = group.heat.rates(now);
-            let hot = group.heat.hot(now);
-            let partition = group.info.keyspace.name.clone();
-            let advice = self.advice(now, id, reads + writes, &hot);
-            Traffic { partition, reads, writes, hot, advice }
+        let led = led.filter(|(_, group)| group.machine.keys().is_some());
+        let led = led.map(|(_, group)| (&group.info, &group.heat));
+        let asked = self.quorums.members.values().filter(|it| it.heat.rates(now) != (0, 0));
+        let asked = asked.map(|member| (&member.info, &member.heat));
+        let one = |(info, heat): (&Replica, &Heat)| {
+            let (reads, writes) = heat.rates(now);
+            let hot = heat.hot(now);
+            let advice = self.advice(now, info.group, reads + writes, &hot);
+            Traffic { partition: info.keyspace.name.clone(), reads, writes, hot, advice }
         };
-        let mut all: Vec<Traffic> = served.map(one).collect();
+        let mut all: Vec<Traffic> = led.chain(asked).map(one).collect();
         all.sort_by_key(|load| core::cmp::Reverse(load.reads + load.writes));
         all
     }
 
     fn advice(&self, now: Now, id: GroupId, rate: u64, hot: &[(Bytes, u64)]) -> Option<String> {
-        let of = |it: &&Keyspace| it.partitions.iter().any(|it| it.group == id);
-        let keyspace = self.catalog().iter().find(of)?;
+        let (keyspace, _) = self.catalog().served_by(id)?;
         let name = &keyspace.name;
         if rate < BUSY {
             return None;
@@ -217,7 +218,7 @@ impl Node {
                 "{key} takes {share} % of the commands: spread it over several keys, no split helps"
             ));
         }
-        let newest = group_keys(self.groups[&id].heat.newest(now), name);
+        let newest = group_keys(self.groups.get(&id)?.heat.newest(now), name);
         let cut = Cut::Split { at: middle(newest)? };
         let Cut::Split { at } = &cut else { return None };
         // Not where the keyspace is cut by hash, or is being split already.

@@ -21,7 +21,7 @@ use crate::catalog::CATALOG_GROUP;
 use crate::clocks::Reading;
 use crate::group::Group;
 use crate::message::{Content, GroupId};
-use crate::progress::Sending;
+use crate::progress::{Held, Sending};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
@@ -69,6 +69,8 @@ wire_struct!(Standing { leads, delay, slow, zone, sending, full, free, clock });
 pub(crate) struct Leaders {
     peers: BTreeMap<NodeId, (Instant, Standing)>,
     sending: Vec<Sending>,
+    /// How much each peer holds.
+    pub(crate) held: BTreeMap<NodeId, Held>,
     /// The last that was told how this node fares.
     told: NodeId,
     pub(crate) pulse: Pulse,
@@ -190,6 +192,7 @@ impl Node {
         self.place_leaders_on(now);
         let holds = self.told_within() * HOLDS;
         self.leaders.peers.retain(|_, (at, _)| now.mono.since(*at) < holds);
+        self.leaders.held.retain(|node, _| self.leaders.peers.contains_key(node));
         self.leaders.tried.retain(|_, until| *until > now.mono);
         let delay = self.leaders.pulse.take(now.mono);
         self.leaders.judge(delay, self.config.heartbeat);
@@ -205,6 +208,7 @@ impl Node {
         let (zone, clock) = (self.config.zone.clone(), self.clocks.reading(now));
         let (full, free) = (self.is_full(), self.is_free());
         let standing = Standing { leads, delay, slow, zone, sending, full, free, clock };
+        let held = self.held();
         for node in self.next_told() {
             if self.alive.understands(node) {
                 self.alive.told(now, node);
@@ -213,6 +217,7 @@ impl Node {
                 if self.level >= crate::level::INTRODUCE {
                     let version = self.cluster.nodes.version();
                     out.send_early(node, self.packet(Content::NodesKnown { version }));
+                    out.send_early(node, self.packet(Content::Held(held.clone())));
                 }
             }
         }

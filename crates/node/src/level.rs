@@ -13,9 +13,10 @@
 //! | | `-OOM`; the register of nodes and their gossip; vouched logs (`identity`); every command whose row in `data` |
 //! | | says so: hashes, sets, sorted sets, lists, streams, waiting for elements, publish and subscribe, scripts |
 //! | 2 | linearizable registers go to other owners |
-//! | 3 | keys are copied before they change hands; nodes tell each other who is there; over quorums: reads that |
-//! | | wait for their repairs; SCAN, KEYS, DBSIZE, FLUSHDB |
-//! | 4 | scripts are replicated as effects, publish, and are checked call by call; replicas are placed by zone |
+//! | 3 | keys are copied before they change hands; over quorums: reads that wait for their repairs; |
+//! | | SCAN, KEYS, DBSIZE, FLUSHDB |
+//! | 4 | scripts are replicated as effects, publish, and are checked call by call; replicas are placed by zone and |
+//! | | weight, and spread when a node joins; nodes tell each other who is there, and what they hold |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -89,8 +90,10 @@ pub(crate) const DROP: (u16, &str) = (1, "KEYSPACE DROP");
 pub(crate) const ALTER: (u16, &str) = (1, "KEYSPACE ALTER");
 /// So are splits and merges of their partitions.
 pub(crate) const SPLIT: (u16, &str) = (1, "KEYSPACE SPLIT");
-/// From this level on nodes tell each other who is there.
-pub(crate) const INTRODUCE: u16 = 3;
+/// From this level on nodes tell each other who is there, and how much they hold.
+pub(crate) const INTRODUCE: u16 = 4;
+/// And the catalog places replicas by zone and weight.
+pub(crate) const ZONES: (u16, &str) = (4, "NODE WEIGHT");
 /// From this level on keys are served while they are copied.
 pub(crate) const AHEAD: u16 = 3;
 /// From this level on a batch says whose scripts it has.

@@ -18,8 +18,8 @@ mod slices;
 mod waiters;
 
 pub(crate) use fences::{CLOSED, Fences};
-pub(crate) use replies::weight;
 use rehearsal::Stage;
+pub(crate) use replies::weight;
 use replies::{Replies, memorable};
 pub(crate) use waiters::Waiters;
 
@@ -94,7 +94,14 @@ impl Machine {
 
     fn of(state: State, planted: Planted) -> Machine {
         let (applied, time) = (0, WallClock(0));
-        Machine { applied, time, sessions: Sessions::default(), state, published: Vec::new(), planted }
+        Machine {
+            applied,
+            time,
+            sessions: Sessions::default(),
+            state,
+            published: Vec::new(),
+            planted,
+        }
     }
 
     /// The index of the last entry applied.

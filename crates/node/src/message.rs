@@ -135,6 +135,8 @@ pub enum Content {
         /// The version.
         version: u64,
     },
+    /// How much data the sender holds.
+    Held(crate::progress::Held),
     /// Who is a node, to one that does not know it.
     Nodes(Nodes),
     /// To oneself: a snapshot chunk of `group` is durable, the next may follow.
@@ -213,6 +215,7 @@ wire_enum!(Content, version 1 {
     50 => Dismissed { disk },
     51 => Nodes(nodes),
     52 => NodesKnown { version },
+    53 => Held(held),
     60 => Publish { sharded, channel, message },
     70 => Gossip(packet),
 });

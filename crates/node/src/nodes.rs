@@ -6,7 +6,7 @@
 //! then.
 
 use crate::api::{Neighbours, Output};
-use crate::catalog::{CATALOG_GROUP, Change, Move, NodeChange, Nodes, Registered, Stage, Standing};
+use crate::catalog::{CATALOG_GROUP, Change, NodeChange, Nodes, Registered, Standing};
 use crate::gateway::Owner;
 use crate::message::{Content, Record};
 use crate::proposal::Operation;
@@ -85,7 +85,8 @@ impl Node {
     }
 
     /// Tells the catalog about this node, if it knows something else or nothing. Not before nodes come or go: those
-    /// that founded a cluster and stay among themselves have all they need in their configuration.
+    /// that founded a cluster and stay among themselves have all they need in their configuration, unless they stand
+    /// in zones.
     fn register(&mut self, now: Now, out: &mut Effects<Node>) {
         let (node, disk) = (self.identity.node, self.identity.disk);
         let (address, zone) = (self.config.reached(), &self.config.zone);
@@ -94,12 +95,17 @@ impl Node {
             here && it.standing != Standing::Invited
         };
         let register = self.catalog().register();
-        let told = register.version() == 0 || register.get(node).is_none_or(current);
+        let by_zone = self.level >= crate::level::ZONES.0;
+        let wanted = register.version() > 0 || by_zone && !zone.is_empty();
+        let told = !wanted || register.get(node).is_none_or(current);
         if told || self.gateway.ops.values().any(|op| op.owner == Owner::Register) {
             return;
         }
         let (address, zone) = (address.clone(), zone.clone());
-        let change = Change::Nodes(NodeChange::Present { node, disk, address, zone });
+        let change = Change::Nodes(match by_zone && self.config.rebalance {
+            true => NodeChange::Arrive { node, disk, address, zone },
+            false => NodeChange::Present { node, disk, address, zone },
+        });
         self.request(now, CATALOG_GROUP, (Owner::Register, true, Operation::Catalog(change)), out);
     }
 
@@ -142,10 +148,7 @@ impl Node {
     fn next_change(&self, now: Now) -> Option<Change> {
         let catalog = self.catalog();
         let up = |node| node == self.identity.node || self.answers(now, node);
-        let underway = || catalog.moves().filter(|(_, it)| it.stage == Stage::Underway);
-        let lost = |it: &Move| it.to.iter().any(|place| !it.from.contains(place) && !up(place.1));
-        if let Some((partition, _)) = underway().find(|(_, it)| lost(it)) {
-            // Whom it goes to is silent: it goes elsewhere.
+        if let Some(partition) = catalog.stalled(&up) {
             return Some(Change::Recall { name: partition.name.clone() });
         }
         if let Some(next) = catalog.next_move(&up) {
@@ -160,7 +163,9 @@ impl Node {
             return Some(Change::Nodes(NodeChange::Strike { node }));
         }
         let rests = !catalog.moves().any(|(_, it)| it.is_underway());
-        let over = rests && catalog.register().is_balancing();
+        // Not while it waits for a node: a newcomer may be known before it is heard.
+        let is_even = || catalog.next_move(&|_| true).is_none();
+        let over = rests && catalog.register().is_balancing() && is_even();
         over.then_some(Change::Nodes(NodeChange::Balance { wanted: false }))
     }
 

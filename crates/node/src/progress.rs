@@ -2,11 +2,14 @@
 //! and how long the rest will take.
 //!
 //! Only the node that sends knows. It tells the others with how it fares (`leaders`), so each can answer whoever asks;
-//! what they know is as old as that interval.
+//! what they know is as old as that interval. Over quorums a new owner fetches from all others: they tell it how much
+//! there is ([`Held`]), and it says how much it has.
 
+use crate::catalog::Partition;
 use crate::message::GroupId;
 use crate::snapshot::Purpose;
 use crate::state::Node;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 use stdx::{Duration, NodeId};
@@ -35,6 +38,17 @@ pub struct Sending {
 
 wire_struct!(Sending { group, to, bytes, of, rate });
 
+/// How much data a node holds, in bytes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Held {
+    /// In all its replicas.
+    pub bytes: u64,
+    /// In those over quorums that are being moved.
+    pub moving: BTreeMap<GroupId, u64>,
+}
+
+wire_struct!(Held { bytes, moving });
+
 /// `12 of 40 MiB sent to node 4, about 7 s left`, or without the node
 impl fmt::Display for Sending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -50,6 +64,44 @@ impl fmt::Display for Sending {
 }
 
 impl Node {
+    /// How many bytes of a partition are here; none if it has no replica here.
+    pub(crate) fn bytes_of(&self, partition: &Partition) -> Option<u64> {
+        partition.replica_on(self.identity.node)?;
+        let log = self.groups.get(&partition.group).map(|group| group.machine.bytes());
+        log.or_else(|| self.quorum_bytes(partition.group))
+    }
+
+    /// What this node holds.
+    pub(crate) fn held(&self) -> Held {
+        let mut held = Held::default();
+        for (_, partition) in self.catalog().partitions() {
+            let Some(bytes) = self.bytes_of(partition) else { continue };
+            held.bytes += bytes;
+            if partition.move_underway().is_some() && self.quorums.holds(partition.group) {
+                held.moving.insert(partition.group, bytes);
+            }
+        }
+        held
+    }
+
+    /// How many bytes a node holds, as far as is known here.
+    pub(crate) fn bytes_at(&self, node: NodeId) -> Option<u64> {
+        let own = (node == self.identity.node).then(|| self.held().bytes);
+        own.or_else(|| self.leaders.held.get(&node).map(|held| held.bytes))
+    }
+
+    /// What comes to this node as a new owner: the group, this node, how much is here, and how much there is.
+    fn fetched(&self) -> impl Iterator<Item = (GroupId, NodeId, u64, u64)> {
+        let me = self.identity.node;
+        let moves = self.catalog().moves().filter(|(_, it)| it.is_underway());
+        let coming = moves.filter(move |(_, it)| it.from.iter().all(|(_, node)| *node != me));
+        coming.filter_map(move |(partition, _)| {
+            let told = self.leaders.held.values().filter_map(|it| it.moving.get(&partition.group));
+            let (bytes, of) = (self.bytes_of(partition)?, *told.max()?);
+            Some((partition.group, me, bytes, of.max(bytes)))
+        })
+    }
+
     /// What leaves this node, one interval after `before`.
     pub(crate) fn sending(&self, before: &[Sending], interval: Duration) -> Vec<Sending> {
         let snapshots = self.census.led_by(self.identity.node).filter_map(|id| {
@@ -60,7 +112,7 @@ impl Node {
             Some((id, group.info.keyspace.node_of(to)?, view.bytes, of))
         });
         let keys = self.copied_ahead().map(|(group, bytes, of)| (group, ITSELF, bytes, of));
-        let sending = snapshots.chain(keys).map(|(group, to, bytes, of)| {
+        let sending = snapshots.chain(keys).chain(self.fetched()).map(|(group, to, bytes, of)| {
             let known = before.iter().find(|it| (it.group, it.to) == (group, to));
             let gained = bytes.saturating_sub(known.map_or(0, |it| it.bytes));
             let rate = gained.saturating_mul(1_000) / interval.as_millis().max(1) as u64;

@@ -3,7 +3,7 @@
 //!
 //! **Copying ahead**, from epoch `a` on: the old group serves the slice, and copies of it go to the new one. The old
 //! group's leader remembers which keys change meanwhile (`data::changes`), and they are copied again, piece by piece,
-//! until few are left. Nobody waits for these copies, so they go no faster than snapshots (`throttle`).
+//! until few are left. No key waits for these copies, so they go no faster than snapshots (`throttle`).
 //!
 //! **Handing over**, from `e` on: the catalog says that the slice is between two groups, and gateways hold back
 //! requests for it. The catalog's leader closes both groups to requests routed before `e`, copies what has changed
@@ -318,6 +318,7 @@ impl Node {
         progress.op = self.gateway.next + 1;
         if let Operation::TakeIn { chunk, .. } | Operation::Renew { chunk, .. } = &operation
             && stage == Handover::Ahead
+            && !progress.hurries
         {
             self.sent(now, chunk.len());
         }

@@ -164,11 +164,10 @@ impl Node {
         {
             self.gateway.surveys.known.insert(group, survey);
         }
-        let cut =
-            self.resized(group).filter(|(name, cut)| self.catalog().preview(name, cut).is_ok());
-        if let Some((name, cut)) = cut {
+        let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
+        if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok()) {
             self.gateway.surveys.known.clear(); // They will be others.
-            let change = Operation::Catalog(Change::Cut { name, cut });
+            let change = Operation::Catalog(cut);
             self.request(now, CATALOG_GROUP, (Owner::Nobody, true, change), out);
         }
         self.survey_next(now, out);

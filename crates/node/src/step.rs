@@ -136,6 +136,7 @@ impl Node {
                 self.hear_published(sharded, &channel, &message);
             }
             Content::NodesKnown { version } => self.introduce(from, version, out),
+            Content::Held(held) => _ = self.leaders.held.insert(from, held),
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
             Content::Standing(standing) => self.hear_standing(now, from, standing),

@@ -35,6 +35,7 @@ mod nodes;
 mod notify;
 mod partitions;
 mod peers;
+mod placement;
 mod pubsub;
 mod quorums;
 mod registers;
@@ -107,6 +108,7 @@ fn config(node: u64) -> Config {
         heartbeat: Duration::from_millis(50),
         detector: crate::Detector::default(),
         replace_after: None,
+        rebalance: false,
         snapshot_bytes: 1 << 20,
         transfer_rate: 0,
         chunk_bytes: 4096,

@@ -40,6 +40,7 @@ fn options(cluster: &str, node: u64, dir: &Path, members: Vec<::node::Member>) -
         heartbeat: Duration::ZERO,
         detector: ::node::Detector::default(),
         replace_after: None,
+        rebalance: false,
         snapshot_bytes: 0,
         transfer_rate: 0,
         chunk_bytes: 0,

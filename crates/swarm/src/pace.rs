@@ -74,6 +74,7 @@ fn node_config(world: &WorldConfig) -> Config {
         heartbeat: ms(50),
         detector: node::Detector::default(),
         replace_after: None,
+        rebalance: true,
         snapshot_bytes: 16 << 10,
         transfer_rate: 0,
         chunk_bytes: 4 << 10,

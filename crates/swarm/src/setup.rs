@@ -377,9 +377,9 @@ fn node_config(profile: Profile, nodes: u64, planted: Planted, prng: &mut Prng) 
         max_value: 1 << 20,
         election: (ms(election), ms(election + election / apart)),
         heartbeat: ms(election / 6),
-        // As below.
         detector: crate::joins::detector(election),
         replace_after: None,
+        rebalance: true,
         snapshot_bytes: prng.range(1 << 10, 12 << 10),
         // Of a third of the clusters, told by a number drawn already; a snapshot takes some tenths of a second.
         transfer_rate: if election % 3 == 0 { 32 << 10 } else { 0 },

@@ -193,7 +193,8 @@ pub(crate) fn instead(commands: &[Args], watched: &Watched) -> Option<Vec<Args>>
 /// A third of all additions are asked for by a script that reads and writes: its effect is right only on the very state
 /// that it has read.
 pub(crate) fn script(command: &mut Args) {
-    const ADD: &[u8] = b"local n=(redis.call('get',KEYS[1])or 0)+ARGV[1] redis.call('set',KEYS[1],n) return n";
+    const ADD: &[u8] =
+        b"local n=(redis.call('get',KEYS[1])or 0)+ARGV[1] redis.call('set',KEYS[1],n) return n";
     if command.is(0, "INCRBY") && data::integer(command.get(2)).is_some_and(|by| by % 3 == 0) {
         *command = args(&[b"EVAL", ADD, b"1", command.get(1), command.get(2)]);
     }

@@ -49,9 +49,9 @@ pub(crate) struct Bench {
     /// Bytes of a value: N, FROM..TO, or a list N,N or N=SHARE,N=SHARE [default: 256; 1000 with --workload]
     #[arg(long, help_heading = "Load", value_name = "BYTES")]
     pub(crate) value: Option<String>,
-    /// What every key begins with; NAME: for those of a keyspace
-    #[arg(long, help_heading = "Load", default_value = "bench-")]
-    pub(crate) prefix: String,
+    /// What every key begins with; NAME: for those of a keyspace [default: bench-; with --history none]
+    #[arg(long)]
+    pub(crate) prefix: Option<String>,
     /// Spread the keys over so many keyspaces: PREFIX0000, PREFIX0001 and so on, declared before
     #[arg(long, help_heading = "Load", value_name = "COUNT", default_value_t = 0,
         value_parser = value_parser!(u64).range(..=10_000))]

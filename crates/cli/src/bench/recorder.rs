@@ -23,6 +23,7 @@ pub(crate) struct Recorder {
     addresses: Vec<String>,
     clients: u64,
     keys: u64,
+    prefix: String,
     mix: HistoryMix,
     seed: u64,
     password: Option<String>,
@@ -47,6 +48,7 @@ impl Recorder {
             addresses,
             clients: args.clients.unwrap_or(CLIENTS),
             keys: args.keys.unwrap_or(KEYS),
+            prefix: args.prefix.clone().unwrap_or_default(),
             mix,
             seed: args.seed,
             password: args.password.clone(),
@@ -127,14 +129,14 @@ impl<'a> Caller<'a> {
         }
         let last = self.of.until + self.of.patience;
         for key in 0..self.of.keys {
-            self.perform(KvOp::new(format!("k{key}"), Command::Get), last);
+            self.perform(KvOp::new(format!("{}k{key}", self.of.prefix), Command::Get), last);
         }
         (self.records, self.errors)
     }
 
     fn draw(&mut self) -> KvOp {
         self.number += 1;
-        let key = format!("k{}", self.prng.below(self.of.keys));
+        let key = format!("{}k{}", self.of.prefix, self.prng.below(self.of.keys));
         // Unique in the whole history: each read names its write.
         let unique = (self.process + 1) * 1_000_000_000 + self.number;
         let text = Bytes::from(unique.to_string().into_bytes());

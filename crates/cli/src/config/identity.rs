@@ -6,18 +6,47 @@ use std::net::SocketAddr;
 use stdx::NodeId;
 use toml::Spanned;
 
+/// How the command line has a node come to its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Begin<'a> {
+    /// As its configuration says.
+    Configured,
+    /// It founds one, alone.
+    Bootstrap,
+    /// It asks the node at this address, whichever the configuration names.
+    Join(&'a str),
+}
+
 impl Source<'_> {
     /// Its number, if it has one by itself, and where others reach it.
     pub(super) fn identity(
         &self,
-        read: &File,
+        read: &mut File,
+        begin: Begin<'_>,
         (client, peer): (SocketAddr, SocketAddr),
     ) -> Result<(Option<NodeId>, Address), ConfigError> {
-        if read.seed.is_some() {
-            self.newcomer(read)?;
+        let reached = |read: &File| {
             let client = self.advertised("client", client, read.advertise_client.as_ref())?;
             let peer = self.advertised("peer", peer, read.advertise_peer.as_ref())?;
-            return Ok((None, Address { peer, client }));
+            Ok(Address { peer, client })
+        };
+        match begin {
+            Begin::Configured => {}
+            Begin::Join(seed) => read.seed = Some(seed.to_owned()),
+            Begin::Bootstrap if read.seed.is_some() || !read.join.is_empty() => {
+                let message = "`bootstrap` founds a cluster of one node, and this file names others: leave `seed` \
+                               and `join` out, or start it by `atoll serve`";
+                return Err(self.error(read.join.first().map(Spanned::span), message.to_owned()));
+            }
+            Begin::Bootstrap => {
+                let Address { peer, client } = reached(read)?;
+                let node = *read.node.get_or_insert(Spanned::new(0..0, NodeId(1))).get_ref();
+                read.join.push(Spanned::new(0..0, Member { node, peer, client }));
+            }
+        }
+        if read.seed.is_some() {
+            self.newcomer(read)?;
+            return Ok((None, reached(read)?));
         }
         let expected = "this node's number, such as 1; or `seed`, to join a cluster that runs";
         let node = self.needed("node", read.node.clone(), expected)?;

@@ -23,7 +23,7 @@ client = "two.example:7002"
 
 #[test]
 fn a_whole_file() {
-    let config = Config::parse("node.toml", GOOD, None).unwrap();
+    let config = Config::parse("node.toml", GOOD, Begin::Configured).unwrap();
     assert_eq!(config.node, Some(NodeId(1)));
     assert_eq!(config.request_timeout, Duration::from_millis(750));
     assert_eq!(config.max_value, 1 << 20);
@@ -35,7 +35,7 @@ fn a_whole_file() {
 fn error(from: &str, to: &str) -> String {
     let text = GOOD.replacen(from, to, 1);
     assert_ne!(text, GOOD, "{from} is not in the good file");
-    Config::parse("node.toml", &text, None).unwrap_err().to_string()
+    Config::parse("node.toml", &text, Begin::Configured).unwrap_err().to_string()
 }
 
 #[test]
@@ -52,8 +52,8 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "htpp =",
             "node.toml:6: `htpp`: unknown field `htpp`, expected one of `cluster`, `node`, `dir`, \
              `client`, `peer`, `http`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
-             `zone`, `default-contract`, `detector`, `replace-after`, `clock-error`, `request-timeout`, `requirepass`, \
-              `cluster-mode`, `tls`, `max-value`, `max-clients`, `snapshot-bytes`, `test-brake`, \
+             `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
+             `requirepass`, `cluster-mode`, `tls`, `max-value`, `max-clients`, `snapshot-bytes`, `test-brake`, \
               `transfer-rate`, `memory`, `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
         ),
         (
@@ -140,7 +140,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
 #[test]
 fn no_members() {
     let text = &GOOD[..GOOD.find("[[join]]").unwrap()];
-    let error = Config::parse("node.toml", text, None).unwrap_err().to_string();
+    let error = Config::parse("node.toml", text, Begin::Configured).unwrap_err().to_string();
     assert!(error.starts_with("node.toml: `join`: the key is missing"), "{error}");
 }
 
@@ -149,11 +149,12 @@ fn a_node_that_joins_needs_no_number_and_no_members() {
     let joins = "cluster = \"blue\"\ndir = \"d\"\nclient = \"127.0.0.1:7004\"\npeer = \"0.0.0.0:7104\"\n\
                  seed = \"one.example:7001\"\n";
     let text = format!("{joins}advertise-peer = \"four.example:7104\"\n");
-    let config = Config::parse("node.toml", &text, None).unwrap();
+    let config = Config::parse("node.toml", &text, Begin::Configured).unwrap();
     assert_eq!((config.node, config.seed.as_deref()), (None, Some("one.example:7001")));
     assert_eq!(config.address.client, "127.0.0.1:7004");
     assert_eq!(config.address.peer, "four.example:7104");
-    let error = |text: &str| Config::parse("node.toml", text, None).unwrap_err().to_string();
+    let error =
+        |text: &str| Config::parse("node.toml", text, Begin::Configured).unwrap_err().to_string();
     let unsaid = "node.toml: `advertise-peer`: the key is missing: expected where others reach `peer`, such as \
                   \"10.0.0.4:7001\"";
     assert_eq!(error(joins), unsaid);
@@ -171,12 +172,22 @@ fn a_seed_on_the_command_line_wins() {
         "cluster = \"blue\"\ndir = \"d\"\nclient = \"127.0.0.1:7004\"\npeer = \"127.0.0.1:7104\"\n";
     let both = format!("{text}seed = \"one.example:7001\"\n");
     for text in [text, &both] {
-        let config = Config::parse("node.toml", text, Some("two.example:7001")).unwrap();
+        let config = Config::parse("node.toml", text, Begin::Join("two.example:7001")).unwrap();
         assert_eq!(config.seed.as_deref(), Some("two.example:7001"));
     }
-    let founder = Config::parse("node.toml", GOOD, Some("two.example:7001")).unwrap_err();
+    let founder = Config::parse("node.toml", GOOD, Begin::Join("two.example:7001")).unwrap_err();
     assert!(
         founder.to_string().starts_with("node.toml:2: `node`: only nodes that found"),
         "{founder}"
     );
+}
+
+#[test]
+fn the_first_node_needs_no_more_than_those_that_join() {
+    let text = "cluster = 'blue'\ndir = 'd'\nclient = '127.0.0.1:1'\npeer = '127.0.0.1:2'\n";
+    let config = Config::parse("node.toml", text, Begin::Bootstrap).unwrap();
+    let (peer, client) = ("127.0.0.1:2".into(), "127.0.0.1:1".into());
+    assert_eq!(config.join, [Member { node: config.node.unwrap(), peer, client }]);
+    let error = Config::parse("node.toml", GOOD, Begin::Bootstrap).unwrap_err().to_string();
+    assert!(error.contains("this file names others"), "{error}");
 }

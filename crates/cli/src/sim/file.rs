@@ -437,6 +437,7 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         heartbeat: nodes.heartbeat.0,
         detector: nodes.detector(),
         replace_after: nodes.replace_after.map(|span| span.0),
+        rebalance: true,
         snapshot_bytes: nodes.snapshot_bytes,
         chunk_bytes: nodes.chunk_bytes,
         transfer_rate: nodes.transfer_rate,

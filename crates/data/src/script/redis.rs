@@ -236,7 +236,8 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
     fn may_call(&self, given: &[Value]) -> Result<Value, &'static str> {
         let Some(caller) = &self.caller else { return Ok(Value::Bool(true)) };
         let args = command(given)?;
-        let spec = lookup(args.name()).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
+        let spec =
+            lookup(args.name()).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
         if !arity_ok(spec, &args) {
             return Err("ERR Wrong number of args for redis.acl_check_cmd()");
         }

@@ -9,7 +9,7 @@ use super::{Catalog, Changed, Keyspace};
 use crate::contract::{Contract, Replication};
 use alloc::string::String;
 use alloc::vec::Vec;
-use placement::{Host, Spread};
+use placement::Spread;
 use stdx::NodeId;
 
 impl Catalog {
@@ -103,7 +103,7 @@ impl Catalog {
             partition.members.iter().map(|(_, node)| *node).collect()
         };
         let spread = Spread { replicas: keyspace.partitions.iter().map(on).collect() };
-        let hosts: Vec<Host> = self.nodes.iter().copied().map(Host::plain).collect();
+        let hosts = self.raft_hosts();
         let names: Vec<String> = keyspace.partitions.iter().map(|it| it.name.clone()).collect();
         for it in spread.plan(&hosts, replicas).moves {
             self.begin_move(&names[it.partition], &it.to);

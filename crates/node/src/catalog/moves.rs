@@ -7,7 +7,7 @@
 use super::keyspace::Places;
 use super::{Catalog, Changed, Keyspace, Partition};
 use crate::contract::{MOST_REPLICAS, Replication};
-use crate::level::MOVE_REGISTERS;
+use crate::level::{MOVE_REGISTERS, ZONES};
 use crate::message::GroupId;
 use crate::quorum::is_leaderless;
 use alloc::collections::BTreeMap;
@@ -258,7 +258,12 @@ impl Catalog {
                 recalled = true;
                 let epoch = it.epoch;
                 // Where nobody leads nothing has happened yet that would have to be taken back.
-                if self.get(&name).is_some_and(|it| is_leaderless(it.contract.replication)) {
+                // Older nodes see that only of a keyspace's one partition.
+                let keyspace = match self.level() >= ZONES.0 {
+                    true => self.named(&name).map(|(keyspace, _)| keyspace),
+                    false => self.get(&name),
+                };
+                if keyspace.is_some_and(|it| is_leaderless(it.contract.replication)) {
                     self.end_move(&name, epoch, true);
                 }
             }

@@ -113,6 +113,24 @@ pub enum NodeChange {
         /// If not, or if they are.
         wanted: bool,
     },
+    /// As `Present`, and replicas are spread if it or its zone is new: in one step, so that no crash comes between.
+    Arrive {
+        /// Its number.
+        node: NodeId,
+        /// Its disk.
+        disk: u64,
+        /// Where it is reached.
+        address: Address,
+        /// Where it stands.
+        zone: String,
+    },
+    /// A node is to hold so many times the replicas of others, and they are spread.
+    Weigh {
+        /// Its number.
+        node: NodeId,
+        /// 1 is usual.
+        weight: u32,
+    },
 }
 
 wire_enum!(NodeChange, version 1 {
@@ -122,6 +140,8 @@ wire_enum!(NodeChange, version 1 {
     4 => Stay { node },
     5 => Strike { node },
     6 => Balance { wanted },
+    7 => Arrive { node, disk, address, zone },
+    8 => Weigh { node, weight },
 });
 
 impl Nodes {
@@ -291,6 +311,12 @@ impl Nodes {
         Changed::Decided
     }
 
+    fn balance(&mut self, wanted: bool) -> Changed {
+        self.version += u64::from(self.balancing != wanted);
+        self.balancing = wanted;
+        Changed::Decided
+    }
+
     fn set(&mut self, node: NodeId, standing: Standing) -> Changed {
         if let Some(known) = self.all.get_mut(&node)
             && known.standing != standing
@@ -340,11 +366,19 @@ impl Catalog {
                 _ => Changed::Refused(format!("node {node} is not about to leave")),
             },
             NodeChange::Strike { node } => self.strike(node),
-            NodeChange::Balance { wanted } => {
-                self.register.version += u64::from(self.register.balancing != wanted);
-                self.register.balancing = wanted;
-                Changed::Decided
+            NodeChange::Balance { wanted } => self.register.balance(wanted),
+            NodeChange::Arrive { node, disk, address, zone } => {
+                let is_new = |it: &Registered| it.standing == Standing::Invited || it.zone != zone;
+                let is_new = self.register.get(node).is_some_and(is_new);
+                match self.register.present(node, disk, address, zone) {
+                    Changed::Decided if is_new => self.register.balance(true),
+                    changed => changed,
+                }
             }
+            NodeChange::Weigh { node, weight } => match self.weigh(node, weight) {
+                Ok(()) => self.register.balance(true),
+                Err(why) => Changed::Refused(why),
+            },
         };
         // So that whoever asks after a change is answered by a catalog that has it.
         self.epoch += u64::from(self.register.version() > before);

@@ -1,9 +1,11 @@
-//! Where the partitions of a new keyspace are: those of Raft on the nodes in turn; several over quorums where the
-//! tokens of the nodes are, on the ring of 2^128 positions (`placement::Ring`). What comes after, `plan` decides.
+//! Where the partitions of a new keyspace are. Those of Raft: on the nodes in turn while all are alike, else in zones
+//! of their own on those with the most room. Several over quorums: where the tokens of the nodes are, on the ring of
+//! 2^128 positions (`placement::Ring`). What comes after, `plan` decides.
 
 use super::keyspace::partition_name;
 use super::{Catalog, Keyspace, Partition, numbered};
 use crate::contract::Contract;
+use crate::level::ZONES;
 use crate::quorum::is_leaderless;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,15 +21,13 @@ impl Catalog {
         let names: Vec<String> = names.collect();
         // One partition is on as many nodes wherever it is; in turn, no node gets all of such keyspaces.
         let by_tokens = count > 1 && is_leaderless(contract.replication);
-        let nodes = if by_tokens { self.by_tokens(&names, owners) } else { Vec::new() };
-        let mut nodes = nodes.into_iter();
-        let partitions = (0..).zip(names).map(|(number, name)| {
-            let placed = match nodes.next() {
-                Some(nodes) => self.seat(name, &nodes),
-                None => self.place(name, owners),
-            };
-            Partition { number, ..placed }
-        });
+        let nodes = match by_tokens {
+            true => self.by_tokens(&names, owners),
+            false => self.next_nodes(count, owners),
+        };
+        let partitions = (0..).zip(names).zip(nodes);
+        let partitions = partitions
+            .map(|((number, name), nodes)| Partition { number, ..self.seat(name, &nodes) });
         let partitions = partitions.collect();
         let (name, epoch, scheme) = (String::from(name), self.epoch, contract.scheme());
         let reshard = None;
@@ -36,23 +36,55 @@ impl Catalog {
         self.keyspaces.insert(keyspace.name.clone(), keyspace);
     }
 
-    /// The nodes of each of these partitions. A name is where it hashes to.
-    fn by_tokens(&self, names: &[String], replicas: usize) -> Vec<Vec<NodeId>> {
+    /// The nodes that may get replicas.
+    pub(crate) fn hosts(&self) -> Vec<Host> {
         let host = |node: &NodeId| {
             let zone = self.register.get(*node).map_or(String::new(), |it| it.zone.clone());
-            Host { zone, ..Host::plain(*node) }
+            Host { node: *node, zone, weight: self.weight(*node) }
         };
-        let hosts: Vec<Host> = self.nodes.iter().map(host).collect();
+        self.nodes.iter().map(host).collect()
+    }
+
+    /// The same as Raft's partitions see them: older nodes take all to be alike, and must place them the same.
+    pub(super) fn raft_hosts(&self) -> Vec<Host> {
+        let plain = self.nodes.iter().copied().map(Host::plain);
+        if self.level >= ZONES.0 { self.hosts() } else { plain.collect() }
+    }
+
+    /// The nodes of each of these partitions. A name is where it hashes to.
+    fn by_tokens(&self, names: &[String], replicas: usize) -> Vec<Vec<NodeId>> {
+        let hosts = self.hosts();
         let positions: Vec<u128> = names.iter().map(|name| position(name.as_bytes())).collect();
         Ring::new(&hosts).spread(&hosts, &positions, replicas).replicas
     }
 
-    /// A partition on the next nodes in turn.
-    pub(super) fn place(&mut self, name: String, replicas: usize) -> Partition {
+    /// The nodes of each of the next `count` partitions.
+    fn next_nodes(&self, count: usize, replicas: usize) -> Vec<Vec<NodeId>> {
         let replicas = self.nodes.len().min(replicas);
         let first = usize::try_from(self.next_group - 1).unwrap_or(0);
-        let in_turn = self.nodes.iter().cycle().skip(first % self.nodes.len());
-        let nodes: Vec<NodeId> = in_turn.take(replicas).copied().collect();
+        let turns = first..first + count;
+        if self.raft_hosts().iter().all(|host| host.zone.is_empty() && host.weight == 1) {
+            let in_turn = |turn| self.nodes.iter().cycle().skip(turn % self.nodes.len());
+            return turns.map(|turn| in_turn(turn).take(replicas).copied().collect()).collect();
+        }
+        let mut loads = self.loads(&|_| true);
+        let with_room = |turn: usize| {
+            let mut nodes = Vec::new();
+            while nodes.len() < replicas
+                && let Some(node) = self.register.roomiest(&loads, &nodes)
+            {
+                loads.entry(node).and_modify(|load| load.replicas += 1);
+                nodes.push(node);
+            }
+            nodes.rotate_left(turn % replicas); // The first one leads at first.
+            nodes
+        };
+        turns.map(with_room).collect()
+    }
+
+    /// One more partition, for keys that are split off.
+    pub(super) fn place(&mut self, name: String, replicas: usize) -> Partition {
+        let nodes = self.next_nodes(1, replicas).concat();
         self.seat(name, &nodes)
     }
 

@@ -1,4 +1,5 @@
-//! Which partition moves next, and where to: away from a node that leaves, or from one that holds more than others.
+//! Which partition moves next, and where to: away from a node that leaves, out of a zone that it is in twice, or from a
+//! node that holds more than its share.
 //!
 //! Derived from nothing but the catalog, so whoever leads it goes on where the one before was, and what a preview shows
 //! is what will be done. One partition at a time: `placement` plans all partitions of one keyspace at once, with as
@@ -11,6 +12,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use placement::{distance, position};
 use stdx::NodeId;
 
@@ -25,10 +27,33 @@ pub struct Planned {
     pub to: Vec<NodeId>,
 }
 
-/// How many replicas each node has that may get more.
-type Loads = BTreeMap<NodeId, usize>;
+/// What a node holds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Load {
+    pub(super) replicas: u64,
+    weight: u64,
+}
+
+/// A replica moves if that lessens the sum of all `replicas² / weight`, so moves come to an end.
+impl Load {
+    /// Every weight divides it.
+    const UNIT: u64 = 720_720;
+
+    /// What one replica more adds to that sum.
+    fn cost(self) -> u64 {
+        (2 * self.replicas + 1) * Load::UNIT / self.weight
+    }
+
+    /// What one less takes from it.
+    fn relief(self) -> u64 {
+        (2 * self.replicas).saturating_sub(1) * Load::UNIT / self.weight
+    }
+}
+
+/// Of each node that may get more.
+type Loads = BTreeMap<NodeId, Load>;
 /// Who could take a replica now: what is silent is no target.
-type Able<'a> = &'a dyn Fn(NodeId) -> bool;
+pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 
 impl Catalog {
     /// What is to be moved next, if nothing is on its way.
@@ -37,8 +62,8 @@ impl Catalog {
             return None;
         }
         let loads = self.loads(able);
-        self.vacating(&loads)
-            .or_else(|| self.register.is_balancing().then(|| self.evening(&loads)).flatten())
+        let balancing = || self.separating(&loads, able).or_else(|| self.evening(&loads, able));
+        self.vacating(&loads, able).or_else(|| self.register.is_balancing().then(balancing)?)
     }
 
     /// All that would be moved if nothing else happened, in order.
@@ -90,14 +115,15 @@ impl Catalog {
         Ok(())
     }
 
-    fn loads(&self, able: Able<'_>) -> Loads {
+    pub(super) fn loads(&self, able: Able<'_>) -> Loads {
         let members =
             self.register.iter().map(|(node, _)| node).filter(|id| self.register.is_member(*id));
-        let mut loads: Loads = members.filter(|id| able(*id)).map(|node| (node, 0)).collect();
+        let idle = |node| (node, Load { replicas: 0, weight: self.weight(node).into() });
+        let mut loads: Loads = members.filter(|id| able(*id)).map(idle).collect();
         let places = self.partitions().flat_map(|(_, partition)| &partition.members);
         for (_, node) in places {
             if let Some(load) = loads.get_mut(node) {
-                *load += 1;
+                load.replicas += 1;
             }
         }
         loads
@@ -111,7 +137,7 @@ impl Catalog {
     }
 
     /// Away from nodes that leave.
-    fn vacating(&self, loads: &Loads) -> Option<Planned> {
+    fn vacating(&self, loads: &Loads, able: Able<'_>) -> Option<Planned> {
         self.movable().find_map(|(keyspace, partition)| {
             let from = nodes(partition);
             let (mut to, mut leaving): (Vec<NodeId>, Vec<NodeId>) =
@@ -134,24 +160,42 @@ impl Catalog {
                 let heir = heir.filter(|heir| loads.contains_key(heir));
                 to.push(heir.or_else(|| self.register.roomiest(loads, &to))?);
             }
-            Some(Planned { name: partition.name.clone(), from, to })
+            let planned = Planned { name: partition.name.clone(), from, to };
+            planned.preflight(keyspace, able).is_ok().then_some(planned)
         })
     }
 
-    /// From a node that holds more than another by two at least, without giving up a zone. Of all that could go it is a
+    /// Out of a zone in which a partition has two replicas, into one in which it has none.
+    fn separating(&self, loads: &Loads, able: Able<'_>) -> Option<Planned> {
+        let zones = |nodes: &[NodeId]| self.register.zones(nodes).len();
+        self.movable().find_map(|(keyspace, partition)| {
+            let mut from = Some(nodes(partition)).filter(|from| zones(from) < from.len())?;
+            let target = self.register.roomiest(loads, &from)?;
+            from.sort_by_key(|node| loads.get(node).map(|load| Reverse(load.relief())));
+            let mut could = from.iter().filter_map(|it| self.swapped(partition, *it, target));
+            could.find(|it| zones(&it.to) > zones(&from) && it.preflight(keyspace, able).is_ok())
+        })
+    }
+
+    /// From a node that holds more for its weight than another, without giving up a zone. Of all that could go it is a
     /// partition of the keyspace that is the least even between the two; where tokens place it (`place`), the one
     /// whose preference list names the target first.
-    fn evening(&self, loads: &Loads) -> Option<Planned> {
-        let mut order: Vec<(usize, NodeId)> = loads.iter().map(|(id, load)| (*load, *id)).collect();
-        order.sort_unstable();
+    fn evening(&self, loads: &Loads, able: Able<'_>) -> Option<Planned> {
+        let by = |key: fn(Load) -> u64| -> BTreeSet<(u64, NodeId)> {
+            loads.iter().map(|(node, load)| (key(*load), *node)).collect()
+        };
+        let (sources, targets) = (by(Load::relief), by(Load::cost));
         let held = self.held();
         let of = |it: &Keyspace, node| held.get(&(&it.name, node)).copied().unwrap_or(0);
-        order.iter().rev().find_map(|(most, source)| {
-            let mut idle = order.iter().take_while(|(least, _)| least + 2 <= *most);
+        sources.iter().rev().find_map(|(relief, source)| {
+            let here = self.movable().filter(|(_, it)| it.replica_on(*source).is_some());
+            let here: Vec<(&Keyspace, &Partition)> = here.collect();
+            let mut idle = targets.iter().take_while(|(cost, _)| cost < relief);
             idle.find_map(|(_, target)| {
                 let uneven = |it: &Keyspace| of(it, *target).saturating_sub(of(it, *source));
-                let could = self.movable().filter_map(|(keyspace, it)| {
-                    Some((keyspace, self.swapped(it, *source, *target)?))
+                let could = here.iter().filter_map(|(keyspace, it)| {
+                    let planned = self.swapped(it, *source, *target)?;
+                    planned.preflight(keyspace, able).is_ok().then_some((keyspace, planned))
                 });
                 let first = could.min_by_key(|(keyspace, planned)| {
                     (uneven(keyspace), far(keyspace, &planned.name, *target))
@@ -208,12 +252,12 @@ impl Nodes {
         nodes.iter().filter_map(|node| self.zone(*node)).collect()
     }
 
-    /// Who should get a replica beside those on `taken`: in a zone of its own if there is one, with the fewest.
-    fn roomiest(&self, loads: &Loads, taken: &[NodeId]) -> Option<NodeId> {
+    /// Who should get a replica beside those on `taken`: in a zone of its own if there is one, with the most room.
+    pub(super) fn roomiest(&self, loads: &Loads, taken: &[NodeId]) -> Option<NodeId> {
         let zones = self.zones(taken);
         let free = loads.iter().filter(|(node, _)| !taken.contains(node));
         let shares = |node: &NodeId| self.zone(*node).is_some_and(|zone| zones.contains(&zone));
-        free.min_by_key(|(node, load)| (shares(node), **load, **node)).map(|(node, _)| *node)
+        free.min_by_key(|(node, load)| (shares(node), load.cost(), **node)).map(|(node, _)| *node)
     }
 }
 

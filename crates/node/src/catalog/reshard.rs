@@ -106,6 +106,21 @@ impl Wire for Handover {
     }
 }
 
+/// Keys in a group that does not serve them: not yet, or no more.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Stray {
+    group: GroupId,
+    keyspace: String,
+    slice: Slice,
+}
+
+impl Stray {
+    /// Whether a key that was found in a group is one of them.
+    pub(crate) fn has(&self, group: GroupId, key: &[u8]) -> bool {
+        group == self.group && self.slice.holds(own(&self.keyspace, key))
+    }
+}
+
 /// What a cut comes to.
 struct Planned {
     contract: Contract,
@@ -127,13 +142,24 @@ impl Keyspace {
     pub(crate) fn distinct(&self) -> Option<&[Partition]> {
         match &self.reshard {
             None => Some(&self.partitions),
-            // Nobody has been told of the new one yet.
-            Some(Reshard { stage: Handover::Ahead, .. }) => {
+            // One that is left over is no key's: nobody has been told of it yet, or it is being emptied.
+            Some(_) => {
                 let served = self.scheme.partitions() as usize;
+                self.stray()?;
                 self.partitions.get(..served).filter(|it| it.len() < self.partitions.len())
             }
-            Some(_) => None,
         }
+    }
+
+    /// The copies that a group holds while another serves them.
+    pub(crate) fn stray(&self) -> Option<Stray> {
+        let it = self.reshard.as_ref()?;
+        let group = match it.stage {
+            Handover::Ahead => it.to,
+            Handover::Between { .. } => return None,
+            Handover::Clearing(group) => group,
+        };
+        Some(Stray { group, keyspace: self.name.clone(), slice: it.slice.clone() })
     }
 
     /// Each partition has its name by its number; the only one has that of the keyspace.
@@ -219,7 +245,7 @@ impl Catalog {
     pub(crate) fn preview(&self, name: &str, cut: &Cut) -> Result<Reshard, String> {
         let keyspace = self.at_rest(name)?;
         if is_leaderless(keyspace.contract.replication) {
-            return Err(format!("keyspace {name} is over quorums: its owners cannot change yet"));
+            return Err(format!("keyspace {name} is over quorums: it cannot be split yet"));
         }
         if keyspace.contract.table == TableKind::Disk {
             return Err(format!("keyspace {name} has its TABLE on disk: it cannot be split yet"));

@@ -7,6 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use data::Classes;
 use data::script::Library;
+use stdx::NodeId;
 use wire::wire_struct;
 
 /// The name of the setting that says which changes of keys are published.
@@ -14,10 +15,17 @@ pub(crate) const NOTIFY: &str = "notify-keyspace-events";
 /// All libraries have no more bytes than this: a snapshot of the catalog has them in one piece.
 const MOST_BYTES: usize = 4 << 20;
 
+/// A node has 256 tokens for each.
+const HEAVIEST: u32 = 16;
+
+fn weight_of(node: NodeId) -> String {
+    format!("weight-of-node-{node}")
+}
+
 /// Empty where nobody said anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Shared {
-    /// By Redis' names.
+    /// By Redis' names; and the weights of nodes.
     settings: BTreeMap<String, String>,
     /// By their own.
     libraries: BTreeMap<String, Library>,
@@ -46,6 +54,21 @@ impl Catalog {
     pub(crate) fn notified(&self) -> Classes {
         let letters = self.shared.settings.get(NOTIFY);
         letters.and_then(|letters| Classes::parse(letters.as_bytes())).unwrap_or_default()
+    }
+
+    /// How many times the replicas of a usual node this one is to hold.
+    pub(crate) fn weight(&self, node: NodeId) -> u32 {
+        let said = self.shared.settings.get(&weight_of(node));
+        said.and_then(|digits| digits.parse().ok()).unwrap_or(1)
+    }
+
+    pub(super) fn weigh(&mut self, node: NodeId, weight: u32) -> Result<(), String> {
+        self.register.get(node).ok_or(format!("no node {node} in this cluster"))?;
+        if !(1..=HEAVIEST).contains(&weight) {
+            return Err(format!("weight {weight}: expected 1 to {HEAVIEST}"));
+        }
+        self.change_settings(vec![(weight_of(node), weight.to_string())]);
+        Ok(())
     }
 
     /// All libraries, by name.

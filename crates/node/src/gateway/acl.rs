@@ -137,7 +137,12 @@ impl Node {
     }
 
     /// A connection's request to a group, which says whose scripts it has if it has any.
-    pub(super) fn with_caller(&self, id: ConnId, group: GroupId, mut asked: Operation) -> Operation {
+    pub(super) fn with_caller(
+        &self,
+        id: ConnId,
+        group: GroupId,
+        mut asked: Operation,
+    ) -> Operation {
         if let Operation::Batch(items) = &mut asked
             && items.iter().flat_map(Item::commands).any(data::script::is_script)
             && self.level >= CALLERS

@@ -67,19 +67,19 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if let Some(early) = self.too_early(Some(crate::level::ALTER)) {
-            return self.refresh_or(now, id, args, early, out);
-        }
+        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::ALTER)), out)? else {
+            return Ok(());
+        };
         let name = text(args.get(2));
         let Some(keyspace) = self.catalog().get(&name) else {
             return Err(Reply::err(format!("ERR no such keyspace: {name}")));
         };
         let words: Vec<&[u8]> = args.iter().skip(3).collect();
-        let members = u16::try_from(self.config.members.len()).unwrap_or(u16::MAX);
-        let contract = contract::alter(&keyspace.contract, &words, members)
+        let contract = contract::alter(&keyspace.contract, &words, self.holders())
             .map_err(|error| Reply::err(format!("ERR {error}")))?;
-        self.wait(now, id, What::Relay { write: true }, vec![args]);
         let change = Change::Alter { name, contract };
+        self.foresee(now, change.clone())?;
+        self.wait(now, id, What::Relay { write: true }, vec![args]);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
         self.send_parts(now, id, true, parts, out);
         Ok(())

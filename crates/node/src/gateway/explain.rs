@@ -83,7 +83,7 @@ impl Node {
         ];
         rows.extend(costs(keyspace));
         rows.extend(contract.warnings().into_iter().map(|text| ("note".into(), text)));
-        rows.push(("one node more".into(), self.growth(keyspace)));
+        rows.extend(self.movement(keyspace));
         if let Some(split) = split {
             let sides = match sides(split, self.catalog().nodes()) {
                 Ok(sides) => sides,
@@ -98,18 +98,26 @@ impl Node {
         Reply::Map(rows.into_iter().map(pair).collect())
     }
 
-    /// How much would move to a node that joined, were all to hold their share.
-    fn growth(&self, keyspace: &Keyspace) -> String {
+    /// How much would move if a node joined, or the newest left, were all to hold their share; and the least that must.
+    fn movement(&self, keyspace: &Keyspace) -> [(String, String); 2] {
         let nodes = |partition: &Partition| partition.serving().iter().map(|(_, at)| *at).collect();
         let spread = Spread { replicas: keyspace.partitions.iter().map(nodes).collect() };
-        let all = self.catalog().nodes();
-        let newest = all.iter().max().map_or(1, |node| node.0 + 1);
-        let hosts = all.iter().copied().chain([NodeId(newest)]).map(Host::plain);
-        let hosts: Vec<Host> = hosts.collect();
         let replicas: usize = spread.replicas.iter().map(Vec::len).sum();
         let each = spread.replicas.iter().map(Vec::len).max().unwrap_or(0);
-        let (moved, share) = (spread.plan(&hosts, each).copies(), replicas / hosts.len());
-        format!("would take {moved} of {replicas} replicas; its share is {share}")
+        let mut hosts = self.catalog().hosts();
+        let less = match hosts.split_last().filter(|(_, rest)| rest.len() >= each) {
+            Some((last, rest)) => {
+                let held = spread.loads().get(&last.node).copied().unwrap_or(0);
+                let (moved, node) = (spread.plan(rest, each).copies(), last.node);
+                format!("would move {moved} of {replicas} replicas; node {node} holds {held}")
+            }
+            None => format!("would leave too few for {each} replicas"),
+        };
+        hosts.push(Host::plain(NodeId(self.catalog().register().next())));
+        let share = replicas / hosts.iter().map(|host| host.weight as usize).sum::<usize>();
+        let moved = spread.plan(&hosts, each).copies();
+        let more = format!("would take {moved} of {replicas} replicas; its share is {share}");
+        [("one node more".into(), more), ("one node less".into(), less)]
     }
 }
 
@@ -126,6 +134,16 @@ fn costs(keyspace: &Keyspace) -> Vec<(String, String)> {
             ("reads".into(), format!("wait for {r} of {n} replicas{until}")),
             ("writes".into(), format!("are on {w} of {n} disks before they are answered")),
             ("outlives".into(), format!("{outlived} of {n} replicas without others that stand in")),
+        ];
+    }
+    if let Replication::Abd { n, r, w } = replication {
+        return vec![
+            (
+                "reads".into(),
+                format!("ask {r} of {n} replicas, and see that {w} have what is shown"),
+            ),
+            ("writes".into(), format!("ask {r} of {n} replicas, then are on {w} disks")),
+            ("outlives".into(), format!("{} of {n} replicas of each partition", n - r.max(w))),
         ];
     }
     let reads = match reads {

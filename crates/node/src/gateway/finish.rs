@@ -164,7 +164,8 @@ impl Node {
                 let reply = self.executed(busy.parts, local, publishes, out);
                 self.conn(id).reply_with_evidence(0, &reply);
             }
-            What::Spread(merge) => {
+            What::Spread(merge, stray) => {
+                stray.iter().for_each(|stray| merge.sift(&mut busy.parts, stray));
                 let order = self.quorums.order(busy.parts.iter().map(|part| part.group));
                 let parts = (&busy.parts[..], busy.writes(), order);
                 let reply = merge.reply(parts, &mut self.rng, self.config.planted);

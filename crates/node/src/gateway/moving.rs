@@ -3,11 +3,10 @@
 use super::What;
 use super::keyspace::text;
 use crate::api::ConnId;
-use crate::catalog::{CATALOG_GROUP, Change, Changed, Move, Partition, Planned, listed};
-use crate::contract::Replication;
+use crate::catalog::{CATALOG_GROUP, Change, Planned};
 use crate::proposal::Operation;
 use crate::state::Node;
-use protocol::{Effects, quorum};
+use protocol::Effects;
 use stdx::{NodeId, Now};
 use wire::resp::{Args, Reply};
 
@@ -21,13 +20,9 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let (change, preview) = moved(&args)?;
-        if let Some(early) = self.too_early(Some(crate::level::MOVE)) {
-            return self.refresh_or(now, id, args, early, out);
-        }
-        if !core::mem::take(&mut self.conn(id).fresh) {
-            self.refresh(now, id, args, out);
+        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::MOVE)), out)? else {
             return Ok(());
-        }
+        };
         if matches!(change, Change::Move { .. }) {
             let planned = self.foresee(now, change.clone())?;
             if preview {
@@ -42,40 +37,10 @@ impl Node {
         Ok(())
     }
 
-    /// The moves that a change of the catalog would begin. Refused by name if one would leave its partition without a
-    /// quorum, before or after: it would wait for ever, or stop the keyspace.
-    fn foresee(&self, now: Now, change: Change) -> Result<Vec<Planned>, Reply> {
-        let mut then = self.catalog().clone();
-        if let Changed::Refused(why) = then.change(change) {
-            return Err(Reply::err(format!("ERR {why}")));
-        }
-        let begins = |(partition, it): &(&Partition, &Move)| {
-            it.is_underway() && !self.catalog().is_moving(partition.group)
-        };
+    /// The moves that a change of the catalog would begin, if enough nodes answer for it.
+    pub(crate) fn foresee(&self, now: Now, change: Change) -> Result<Vec<Planned>, Reply> {
         let up = |node: NodeId| node == self.identity.node || self.answers(now, node);
-        let begun = then.moves().filter(begins).map(|(partition, it)| {
-            let replication = then.named(&partition.name).map(|(it, _)| it.contract.replication);
-            for (side, leaves) in [(&it.from, true), (&it.to, false)] {
-                let of = side.len();
-                let heard = side.iter().filter(|(_, node)| up(*node)).count();
-                let needs = match replication {
-                    Some(Replication::Abd { r, w, .. }) if leaves => of + 1 - usize::from(r.min(w)),
-                    Some(Replication::Abd { w, .. }) => usize::from(w),
-                    _ => quorum::majority(of),
-                };
-                if heard < needs {
-                    return Err(Reply::err(format!(
-                        "ERR keyspace {} would have no quorum: of its replicas on nodes {} {heard} of {of} are up, and \
-                         {needs} must agree",
-                        partition.name,
-                        listed(side, ", ")
-                    )));
-                }
-            }
-            let nodes = |side: &[(NodeId, NodeId)]| side.iter().map(|(_, node)| *node).collect();
-            Ok(Planned { name: partition.name.clone(), from: nodes(&it.from), to: nodes(&it.to) })
-        });
-        begun.collect()
+        self.catalog().foresee(change, &up).map_err(|why| Reply::err(format!("ERR {why}")))
     }
 }
 

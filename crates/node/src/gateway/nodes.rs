@@ -12,7 +12,7 @@ use stdx::{NodeId, Now};
 use wire::resp::{Args, Reply};
 
 const USAGE: &str = "LIST | DECOMMISSION node [DRYRUN | CANCEL] | REPLACE node BY node [DRYRUN] | LEAVE [DRYRUN] | \
-                     REBALANCE [DRYRUN | CANCEL] | JOIN letter";
+                     REBALANCE [DRYRUN | CANCEL] | WEIGHT node weight [DRYRUN] | JOIN letter";
 
 fn number(word: &[u8]) -> Result<NodeId, Reply> {
     let number = core::str::from_utf8(word).ok().and_then(|word| word.parse().ok());
@@ -53,15 +53,11 @@ impl Node {
                 return Err(Reply::err(format!("ERR usage: {name} {USAGE}")));
             }
         };
-        if asked.is_some()
-            && let Some(early) = self.too_early(Some(crate::level::NODES))
-        {
-            return self.refresh_or(now, id, args, early, out);
-        }
-        if !core::mem::take(&mut self.conn(id).fresh) {
-            self.refresh(now, id, args, out);
-            return Ok(());
-        }
+        let needed = asked.as_ref().map(|(change, _)| match change {
+            NodeChange::Weigh { .. } => crate::level::ZONES,
+            _ => crate::level::NODES,
+        });
+        let Some(args) = self.when_fresh(now, id, (args, needed), out)? else { return Ok(()) };
         if let Some((change, preview)) = asked {
             return self.change_nodes(now, id, (change, preview), args, out);
         }
@@ -82,6 +78,11 @@ impl Node {
             2 if args.is(1, "rebalance") => NodeChange::Balance { wanted: !cancel },
             3 if args.is(1, "decommission") && cancel => NodeChange::Stay { node: node(2)? },
             3 if args.is(1, "decommission") => NodeChange::Leave { node: node(2)?, heir: None },
+            4 if args.is(1, "weight") && !cancel => {
+                let weight = data::integer(args.get(3)).and_then(|it| u32::try_from(it).ok());
+                let Some(weight) = weight else { return Ok(None) };
+                NodeChange::Weigh { node: node(2)?, weight }
+            }
             5 if args.is(1, "replace") && args.is(3, "by") && !cancel => {
                 NodeChange::Leave { node: node(2)?, heir: Some(node(4)?) }
             }
@@ -168,9 +169,7 @@ impl Node {
     /// How many bytes of a partition are here; none if it has no replica here.
     fn held_of(&self, name: &str) -> Option<u64> {
         let (_, partition) = self.catalog().partitions().find(|(_, it)| it.name == name)?;
-        partition.replica_on(self.identity.node)?;
-        let log = self.groups.get(&partition.group).map(|group| group.machine.bytes());
-        log.or_else(|| self.quorum_bytes(partition.group))
+        self.bytes_of(partition)
     }
 
     /// Who wants to join, if it can.
@@ -246,6 +245,8 @@ impl Node {
             ("zone", Reply::bulk(&registered.zone)),
             ("catalog", Reply::bulk(catalog)),
             ("replicas", Reply::int(replicas)),
+            ("bytes", self.bytes_at(node).map_or(Reply::Null, Reply::int)),
+            ("weight", Reply::int(self.catalog().weight(node))),
         ];
         Reply::Map(rows.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
     }

@@ -224,7 +224,9 @@ impl Node {
                 Ok(())
             }
             Route::Many(groups, merge) => {
-                self.wait(now, id, What::Spread(merge), vec![args.clone()]);
+                let served = groups.first().and_then(|(it, _)| self.catalog().served_by(*it));
+                let stray = served.and_then(|(keyspace, _)| keyspace.stray()).map(Box::new);
+                self.wait(now, id, What::Spread(merge, stray), vec![args.clone()]);
                 let write = matches!(spec.run, Run::Write(_));
                 let keys = groups.iter().flat_map(|(group, at)| at.iter().map(|at| (*group, *at)));
                 self.track(id, keys.map(|(group, at)| (group, &args, args.get(at))));
@@ -329,6 +331,24 @@ impl Node {
         self.wait(now, id, What::Refresh, vec![args]);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Barrier)];
         self.send_parts(now, id, false, parts, out);
+    }
+
+    /// Gives a command back once the newest catalog is known here and has the level that it needs; until then it waits.
+    pub(super) fn when_fresh(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        (args, needed): (Args, Option<(u16, &str)>),
+        out: &mut Effects<Node>,
+    ) -> Result<Option<Args>, Reply> {
+        if let Some(early) = self.too_early(needed) {
+            return self.refresh_or(now, id, args, early, out).map(|()| None);
+        }
+        if core::mem::take(&mut self.conn(id).fresh) {
+            return Ok(Some(args));
+        }
+        self.refresh(now, id, args, out);
+        Ok(None)
     }
 
     /// A command that the catalog known here does not allow yet: refused once the newest does not either.

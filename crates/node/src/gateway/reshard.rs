@@ -57,10 +57,12 @@ impl Node {
         let preview = args.is(last, "dryrun");
         let words = if preview { last } else { args.len() };
         let cut = parse(&args, words).ok_or_else(|| Reply::err(USAGE))?;
-        if let Some(early) = self.too_early(Some(crate::level::SPLIT)) {
-            return self.refresh_or(now, id, args, early, out);
-        }
+        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::SPLIT)), out)? else {
+            return Ok(());
+        };
         let name = text(args.get(2));
+        let change = Change::Cut { name: name.clone(), cut: cut.clone() };
+        self.foresee(now, change.clone())?;
         if preview {
             let it = self.catalog().preview(&name, &cut);
             let it = it.map_err(|why| Reply::err(format!("ERR {why}")))?;
@@ -69,7 +71,6 @@ impl Node {
             self.send_parts(now, id, false, vec![(it.from, Vec::new(), operation)], out);
             return Ok(());
         }
-        let change = Change::Cut { name, cut };
         self.wait(now, id, What::Relay { write: true }, vec![args]);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
         self.send_parts(now, id, true, parts, out);

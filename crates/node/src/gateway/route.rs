@@ -82,7 +82,10 @@ pub(crate) fn locate(catalog: &Catalog, selected: &str, key: &[u8]) -> Result<Ro
 
 /// Where a command goes that names no key: to every partition of its keyspace.
 fn everywhere(keyspace: &Keyspace, spec: &Spec) -> Result<Route, Reply> {
-    let Some(partitions) = keyspace.distinct() else { return Ok(Route::Soon) };
+    // From answers that name their keys, those that stray are taken out (`spread`).
+    let sifted = matches!(spec.name, "scan" | "keys") && keyspace.stray().is_some();
+    let partitions = keyspace.distinct().or(sifted.then_some(&keyspace.partitions));
+    let Some(partitions) = partitions else { return Ok(Route::Soon) };
     share_out(partitions.iter().map(|it| it.group).collect(), spec)
 }
 

@@ -7,6 +7,7 @@
 
 use super::Part;
 use super::finish::batch;
+use crate::catalog::Stray;
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use stdx::{Mutant, Planted, Prng};
@@ -48,6 +49,20 @@ impl Merge {
             _ => {
                 let keys = keys.iter().map(|at| args.get(*at));
                 batch(&[core::iter::once(args.name()).chain(keys).collect()])
+            }
+        }
+    }
+
+    /// Takes out of the answers to SCAN and KEYS what their groups do not serve.
+    pub(super) fn sift(self, parts: &mut [Part], stray: &Stray) {
+        for Part { group, replies, .. } in parts {
+            let found = match (self, replies.first_mut()) {
+                (Merge::Join, found) => found,
+                (Merge::Scan, Some(Reply::Array(step))) => step.last_mut(),
+                _ => None,
+            };
+            if let Some(Reply::Array(keys)) = found {
+                keys.retain(|key| !matches!(key, Reply::Bulk(key) if stray.has(*group, key)));
             }
         }
     }

@@ -128,7 +128,7 @@ impl Stats {
         let mut replies: &[Reply] = &[];
         if let What::Batch | What::Relay { .. } = busy.what {
             replies = busy.parts.first().map_or(&[], |part| &part.replies);
-        } else if !matches!(busy.what, What::Exec { .. } | What::Spread(_) | What::Watch) {
+        } else if !matches!(busy.what, What::Exec { .. } | What::Spread(..) | What::Watch) {
             return; // It goes on.
         }
         for (at, args) in busy.commands.iter().enumerate() {

@@ -166,7 +166,9 @@ impl Keys {
             }
             let reply = match full && item.may_add() {
                 true => out_of_memory(item),
-                false => item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args)),
+                false => {
+                    item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args))
+                }
             };
             caller.spend(0, weight(&reply));
             let effects = core::mem::take(&mut caller.effects);

@@ -38,7 +38,10 @@ impl Stage {
 /// Whether it changes nothing but what a rehearsal takes back.
 fn can_be_taken_back(operation: &Operation) -> bool {
     use Operation::{Batch, BatchFull, Leave, Tick, Unblock, Wait};
-    matches!(operation, Batch(_) | BatchFull(_) | Tick | Wait { .. } | Leave { .. } | Unblock { .. })
+    matches!(
+        operation,
+        Batch(_) | BatchFull(_) | Tick | Wait { .. } | Leave { .. } | Unblock { .. }
+    )
 }
 
 impl Machine {

@@ -57,6 +57,7 @@ use crate::api::{Config, Event};
 use crate::catalog::Served;
 use crate::contract::{Conflict, QuorumMode, Reads, Replication, Staleness};
 use crate::gateway::{Route, route};
+use crate::heat::Heat;
 use crate::message::{Content, GroupId, Record, Replica};
 use crate::state::{Node, Timer};
 use abd::Abd;
@@ -82,6 +83,8 @@ pub(crate) struct Member {
     pinned: Option<Position>,
     /// About how many bytes it keeps in memory.
     weight: u64,
+    /// What clients of this node ask of it.
+    pub(crate) heat: Heat,
 }
 
 /// All of them on this node.
@@ -291,7 +294,8 @@ impl Node {
         let id = info.group;
         self.quorums.unlisted.add(&info.keyspace);
         self.timers.set(Timer::Quorum(id), core.deadline());
-        self.quorums.members.insert(id, Box::new(Member { info, core, pinned: None, weight: 0 }));
+        let member = Member { info, core, pinned: None, weight: 0, heat: Heat::default() };
+        self.quorums.members.insert(id, Box::new(member));
         self.quorums.pin(id);
         self.weigh_quorum(id);
     }

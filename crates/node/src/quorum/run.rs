@@ -164,7 +164,7 @@ impl Node {
                     (group, keys, operation)
                 };
                 let parts = groups.into_iter().map(share).collect();
-                self.wait(now, id, What::Spread(merge), vec![command]);
+                self.wait(now, id, What::Spread(merge, None), vec![command]);
                 self.send_parts(now, id, write, parts, out);
                 Ok(())
             }
@@ -187,6 +187,8 @@ impl Node {
         }
         let Some(op) = self.gateway.ops.get(&number) else { return };
         let (group, operation) = (op.group, op.operation.clone());
+        let member = self.quorums.members.get_mut(&group).expect("it is held here");
+        member.heat.note(now, &operation, op.write);
         self.mark(now, number, None);
         let member = &self.quorums.members[&group];
         let keyspace = &member.info.keyspace;

@@ -54,7 +54,10 @@ impl Node {
             all => vec![("partitions".into(), Reply::int(all.len()))],
         };
         let moving = shown.iter().filter(|it| shown.len() == 1 || it.move_underway().is_some());
-        let moving = moving.filter_map(|it| self.owners_progress(it));
+        let moving = moving.filter_map(|it| {
+            let sent = it.move_underway().and(self.told_of(it.group));
+            Some(self.owners_progress(it)? + &sent.map_or(String::new(), |it| format!(", {it}")))
+        });
         rows.extend(moving.map(|text| ("move".into(), Reply::bulk(text))));
         rows.push(("quorums".into(), Reply::bulk(quorums)));
         rows.extend(offer::listed(replication).map(|(name, all)| (name.into(), Reply::bulk(all))));

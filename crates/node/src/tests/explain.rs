@@ -45,20 +45,19 @@ fn quick(count: u64) -> impl Fn(u64) -> Config {
 
 /// Every split of every cluster of up to five nodes: each node reads and writes each partition, or is refused, as
 /// predicted.
-#[test]
-fn predictions_hold_in_every_split() {
+fn predictions_hold(contract: fn(u64) -> String) {
     let mut asked = 0;
     for count in 1..=5 {
         let mut cluster = Cluster::new(count, quick(count));
         cluster.pass(500);
         let create = "KEYSPACE CREATE orders PARTITIONS 3 PARTITION BY directory AT a=0,b=1,c=2";
-        cluster.run(0, create);
+        cluster.run(0, &format!("{create} {}", contract(count.min(3))));
         cluster.pass(500);
         for split in splits(count) {
             cluster.sides.clone_from(&split);
             cluster.pass(600); // Leaders that are cut off give up, others are elected.
             let keyspace = cluster.core(0).catalog().get("orders").expect("declared").clone();
-            let predicted = predict(&keyspace, split.clone()).expect("raft goes by numbers");
+            let predicted = predict(&keyspace, split.clone()).expect("it goes by numbers");
             let nodes = 0..usize::try_from(count).unwrap();
             cluster.heard.iter_mut().for_each(String::clear);
             for node in nodes.clone() {
@@ -88,6 +87,30 @@ fn predictions_hold_in_every_split() {
 }
 
 #[test]
+fn predictions_hold_in_every_split() {
+    predictions_hold(|n| format!("REPLICATION raft N={n}"));
+}
+
+#[test]
+fn predictions_hold_for_registers() {
+    predictions_hold(|n| format!("REPLICATION abd N={n}"));
+}
+
+#[test]
+fn predictions_hold_for_strict_quorums() {
+    predictions_hold(|n| {
+        format!("CONSISTENCY eventual CONFLICT lww REPLICATION quorum N={n} R=1 W={n}")
+    });
+}
+
+#[test]
+fn predictions_hold_for_sloppy_quorums() {
+    predictions_hold(|n| {
+        format!("CONSISTENCY eventual CONFLICT lww REPLICATION quorum N={n} SLOPPY")
+    });
+}
+
+#[test]
 fn an_explanation_is_for_people() {
     let mut trio = Trio::new();
     assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE orders PARTITIONS 4"]), "+OK");
@@ -96,6 +119,7 @@ fn an_explanation_is_for_people() {
         "are on 2 of 3 disks before they are answered",
         "one node more",
         "would take 3 of 12 replicas; its share is 3",
+        "would leave too few for 3 replicas",
         "nodes 1 2 $31 read and write all 4 partitions",
         "node 3 $45 neither read nor write: CLUSTERDOWN no quorum",
     ] {

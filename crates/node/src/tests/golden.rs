@@ -219,6 +219,16 @@ fn nodes() -> Vec<(&'static str, Operation)> {
         ("leave", leave),
         ("stay", NodeChange::Stay { node: NodeId(2) }),
         ("strike", NodeChange::Strike { node: NodeId(2) }),
+        (
+            "arrive",
+            NodeChange::Arrive {
+                node: NodeId(4),
+                disk: 7,
+                address: super::address(4),
+                zone: "eu".into(),
+            },
+        ),
+        ("weigh", NodeChange::Weigh { node: NodeId(4), weight: 2 }),
         ("balance", NodeChange::Balance { wanted: true }),
     ];
     all.map(|(name, change)| (name, Operation::Catalog(Change::Nodes(change)))).into()
@@ -259,6 +269,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("disowned", Content::Disowned { disk: 2, life: 3 }),
         ("dismissed", Content::Dismissed { disk: 300 }),
         ("nodes", Content::Nodes(Nodes::default())),
+        ("held", Content::Held(crate::progress::Held { bytes: 9, moving: [(2, 5)].into() })),
         ("nodes known", Content::NodesKnown { version: 7 }),
         ("standing", Content::Standing(standing)),
         ("synced", Content::Synced),

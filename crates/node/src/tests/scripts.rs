@@ -158,7 +158,8 @@ fn each_call_of_a_script_is_checked() {
             }
             let queued = trio.run(n, 2, &["MULTI", &call("EVAL", "'del','a'"), "EXEC"]);
             assert!(queued.contains("*1 -ERR The user executing"), "{queued}");
-            let asks = "EVAL return{redis.acl_check_cmd('get','a'),redis.acl_check_cmd('get','b')} 0";
+            let asks =
+                "EVAL return{redis.acl_check_cmd('get','a'),redis.acl_check_cmd('get','b')} 0";
             assert_eq!(trio.run(n, 2, &[asks]), "*2 :1 $-1");
         }
         assert_eq!(trio.run(0, 1, &["MGET a b"]), "*2 $1 1 $-1");

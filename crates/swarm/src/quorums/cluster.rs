@@ -47,6 +47,7 @@ fn config(node: NodeId, of: &Nodes) -> Config {
         heartbeat: Duration::from_millis(50),
         detector: node::Detector::default(),
         replace_after: None,
+        rebalance: false,
         snapshot_bytes: 16 << 10,
         transfer_rate: 0,
         chunk_bytes: 4096,

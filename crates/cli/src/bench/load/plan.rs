@@ -65,7 +65,7 @@ impl Plan {
             mix,
             distribution: args.keys_by.unwrap_or(distribution),
             sizes,
-            prefix: args.prefix.clone(),
+            prefix: args.prefix.clone().unwrap_or_else(|| "bench-".into()),
             keyspaces: args.keyspaces,
             keys: args.keys.unwrap_or(KEYS),
             clients: whole(args.clients.unwrap_or(CLIENTS)),

@@ -116,7 +116,8 @@ fn until(
 /// is told anything worse than to ask again, and what all saw together is linearizable.
 #[test]
 fn a_cluster_grows_and_shrinks_under_load() {
-    let mut cluster = Cluster::start("");
+    // `scripts/grow.sh` lets them rebalance by themselves; here the preview must be of a cluster at rest.
+    let mut cluster = Cluster::start("rebalance = false");
     for _ in 0..2 {
         cluster.join();
     }

@@ -50,7 +50,8 @@ fn replicas_are_spread_within_a_tenth() {
         let plan = catalog.planned(ALL);
         carried_out(&mut catalog, &plan);
         let loads = catalog.loads(ALL);
-        let (most, least) = (loads.values().max().unwrap(), loads.values().min().unwrap());
+        let held = loads.values().map(|load| load.replicas);
+        let (most, least) = (held.clone().max().unwrap(), held.min().unwrap());
         assert!(most - least <= 1, "{loads:?}");
         // No more is moved than must be.
         let mean = 180 / nodes;
