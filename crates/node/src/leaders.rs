@@ -208,16 +208,14 @@ impl Node {
         let (zone, clock) = (self.config.zone.clone(), self.clocks.reading(now));
         let (full, free) = (self.is_full(), self.is_free());
         let standing = Standing { leads, delay, slow, zone, sending, full, free, clock };
-        let held = self.held();
+        let own = Content::Holds { version: self.cluster.nodes.version(), held: self.held() };
         for node in self.next_told() {
             if self.alive.understands(node) {
                 self.alive.told(now, node);
                 // Early: a hint that promises nothing.
                 out.send_early(node, self.packet(Content::Standing(standing.clone())));
                 if self.level >= crate::level::INTRODUCE {
-                    let version = self.cluster.nodes.version();
-                    out.send_early(node, self.packet(Content::NodesKnown { version }));
-                    out.send_early(node, self.packet(Content::Held(held.clone())));
+                    out.send_early(node, self.packet(own.clone()));
                 }
             }
         }

@@ -130,13 +130,13 @@ pub enum Content {
         /// The disk.
         disk: u64,
     },
-    /// Which version of the register of nodes the sender knows: whoever knows a newer one answers with that.
-    NodesKnown {
-        /// The version.
+    /// What the sender holds.
+    Holds {
+        /// Its version of the register of nodes: whoever knows a newer one answers with that.
         version: u64,
+        /// How much data.
+        held: crate::progress::Held,
     },
-    /// How much data the sender holds.
-    Held(crate::progress::Held),
     /// Who is a node, to one that does not know it.
     Nodes(Nodes),
     /// To oneself: a snapshot chunk of `group` is durable, the next may follow.
@@ -214,8 +214,7 @@ wire_enum!(Content, version 1 {
     41 => Register { group, from, to, message },
     50 => Dismissed { disk },
     51 => Nodes(nodes),
-    52 => NodesKnown { version },
-    53 => Held(held),
+    52 => Holds { version, held },
     60 => Publish { sharded, channel, message },
     70 => Gossip(packet),
 });

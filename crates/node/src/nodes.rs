@@ -34,7 +34,7 @@ impl Node {
         let content = match known.cmp(&version) {
             Ordering::Less => Content::Nodes(self.cluster.nodes.clone()),
             Ordering::Equal => return,
-            Ordering::Greater => Content::NodesKnown { version },
+            Ordering::Greater => Content::Holds { version, held: self.held() },
         };
         out.send_early(to, self.packet(content)); // Early: it was committed.
     }
@@ -166,7 +166,10 @@ impl Node {
         // Not while it waits for a node: a newcomer may be known before it is heard.
         let is_even = || catalog.next_move(&|_| true).is_none();
         let over = rests && catalog.register().is_balancing() && is_even();
-        over.then_some(Change::Nodes(NodeChange::Balance { wanted: false }))
+        over.then_some(Change::Nodes(match self.level >= crate::level::ZONES.0 {
+            true => NodeChange::Balanced { epoch: catalog.epoch },
+            false => NodeChange::Balance { wanted: false },
+        }))
     }
 
     /// Where it was so declared, who has been silent for too long leaves, as if somebody had said so: one at a time,

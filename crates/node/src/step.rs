@@ -135,8 +135,10 @@ impl Node {
             Content::Publish { sharded, channel, message } => {
                 self.hear_published(sharded, &channel, &message);
             }
-            Content::NodesKnown { version } => self.introduce(from, version, out),
-            Content::Held(held) => _ = self.leaders.held.insert(from, held),
+            Content::Holds { version, held } => {
+                self.leaders.held.insert(from, held);
+                self.introduce(from, version, out);
+            }
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
             Content::Standing(standing) => self.hear_standing(now, from, standing),

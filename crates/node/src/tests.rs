@@ -418,9 +418,9 @@ fn idle_groups_say_nothing_and_wake() {
     assert_eq!(awake(&trio), 0, "the catalog, default and account are idle");
     let alive = crate::Content::Applying { group: crate::level::word(crate::LEVEL) };
     let word_of_a_node = |packet: &Packet| {
-        use crate::Content::{Gossip, NodesKnown, Standing};
+        use crate::Content::{Gossip, Holds, Standing};
         let content = &packet.content;
-        *content == alive || matches!(content, Standing(_) | NodesKnown { .. } | Gossip(_))
+        *content == alive || matches!(content, Standing(_) | Holds { .. } | Gossip(_))
     };
     let mut said = 0;
     for _ in 0..200 {

@@ -21,9 +21,9 @@ fn the_busiest_comes_first_and_advice_below() {
     assert_eq!(
         lines(rows),
         [
-            "partition  led by  reads/s  writes/s  hot keys",
-            "a/1        2       5        900       k 34 %",
-            "a/0        1       5        7",
+            "partition  node  reads/s  writes/s  hot keys",
+            "a/1        2     5        900       k 34 %",
+            "a/0        1     5        7",
             "a/1: split it",
         ]
     );

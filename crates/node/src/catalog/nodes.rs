@@ -131,6 +131,11 @@ pub enum NodeChange {
         /// 1 is usual.
         weight: u32,
     },
+    /// Nothing was left to be spread. That is over, unless something has changed since: a node may have arrived.
+    Balanced {
+        /// Of the catalog of which it was true.
+        epoch: u64,
+    },
 }
 
 wire_enum!(NodeChange, version 1 {
@@ -142,6 +147,7 @@ wire_enum!(NodeChange, version 1 {
     6 => Balance { wanted },
     7 => Arrive { node, disk, address, zone },
     8 => Weigh { node, weight },
+    9 => Balanced { epoch },
 });
 
 impl Nodes {
@@ -367,6 +373,8 @@ impl Catalog {
             },
             NodeChange::Strike { node } => self.strike(node),
             NodeChange::Balance { wanted } => self.register.balance(wanted),
+            NodeChange::Balanced { epoch } if epoch == self.epoch => self.register.balance(false),
+            NodeChange::Balanced { .. } => Changed::Decided,
             NodeChange::Arrive { node, disk, address, zone } => {
                 let is_new = |it: &Registered| it.standing == Standing::Invited || it.zone != zone;
                 let is_new = self.register.get(node).is_some_and(is_new);

@@ -237,7 +237,7 @@ impl Machine {
             State::Keyspace(keys) => keys.waiters = waiters,
             State::Catalog(catalog) => catalog.set_shared(shared),
         }
-        Ok(Machine { applied, time, sessions, state, planted })
+        Ok(Machine { applied, time, sessions, state, published: Vec::new(), planted })
     }
 
     /// Adds a later chunk of the same snapshot.

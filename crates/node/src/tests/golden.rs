@@ -13,6 +13,7 @@ use crate::leaders::Standing;
 use crate::machine::Machine;
 use crate::message::{Content, Identity, Lost, Packet, Record, Replica};
 use crate::moves::Moves;
+use crate::progress::Held;
 use crate::progress::Sending;
 use crate::proposal::{Body, Item, Operation, Outcome, Proposal, Session};
 use crate::replay::Replay;
@@ -228,6 +229,7 @@ fn nodes() -> Vec<(&'static str, Operation)> {
                 zone: "eu".into(),
             },
         ),
+        ("balanced", NodeChange::Balanced { epoch: 5 }),
         ("weigh", NodeChange::Weigh { node: NodeId(4), weight: 2 }),
         ("balance", NodeChange::Balance { wanted: true }),
     ];
@@ -269,8 +271,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("disowned", Content::Disowned { disk: 2, life: 3 }),
         ("dismissed", Content::Dismissed { disk: 300 }),
         ("nodes", Content::Nodes(Nodes::default())),
-        ("held", Content::Held(crate::progress::Held { bytes: 9, moving: [(2, 5)].into() })),
-        ("nodes known", Content::NodesKnown { version: 7 }),
+        ("holds", Content::Holds { version: 7, held: Held { bytes: 9, moving: [(2, 5)].into() } }),
         ("standing", Content::Standing(standing)),
         ("synced", Content::Synced),
         ("quorum", Content::Quorum { group: 1, from: NodeId(2), to: NodeId(3), message: stored }),
