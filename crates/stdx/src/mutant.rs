@@ -113,6 +113,8 @@ pub enum Mutant {
     SumSkipsRemovals,
     /// data: HSET counts fields that were there.
     CountOverwrittenFields,
+    /// data: LPUSHX and RPUSHX make a list where there is none.
+    PushToNothing,
     /// data: a key stays when the last element of its collection is gone.
     KeepEmptyCollection,
     /// data: members of one score have one rank.

@@ -2,23 +2,26 @@
 //!
 //! `cargo run --release -p redis-server [commands] [first seed] [port]`; with the word `values`, what collections cost; with the word
 //! `scripts`, so many random Lua programs; with `scripted`, the commands are called by scripts; with
-//! `streams`, all are for streams. Where Redis chooses at random (SPOP and its
+//! `streams`, all are for streams; with `disk`, a table on disk must answer the same; with `mutants`, each of eight planted
+//! bugs must make a difference. Where Redis chooses at random (SPOP and its
 //! kind) the choice is ours: what we popped is removed there, and must have been there. Of what Redis answers in no
 //! particular order, the order is not compared; floats are compared as numbers.
 
 mod events;
+mod ours;
 mod scripts;
 mod values;
 #[path = "../../../crates/data/src/tests/workload.rs"]
 mod workload;
 
-use data::{Context, Db, execute};
+use data::Context;
+use ours::Ours;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
-use stdx::Prng;
+use stdx::{Mutant, Planted, Prng};
 use wire::resp::{Args, Incoming, Reply, ReplyParser, Version};
 use workload::Workload;
 
@@ -76,6 +79,13 @@ impl Server {
             }
         }
         replies
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }
 
@@ -255,12 +265,12 @@ fn history(before: &[Args], command: &Args) -> String {
 
 /// Every value, in the form that `ours` or Redis gives it, is taken by both: what comes then shows whether it is the
 /// same.
-fn exchange(server: &mut Server, db: &mut Db, ours: bool) -> Result<(), String> {
+fn exchange(server: &mut Server, tables: &mut Ours, ours: bool) -> Result<(), String> {
     let mut dumps: Vec<Args> = Vec::new();
-    db.each(|key, _| dumps.push([b"DUMP", key].into_iter().collect()));
+    tables.db.each(|key, _| dumps.push([b"DUMP", key].into_iter().collect()));
     let cx = Context { now_ms: 1, committed_ms: 1, index: 1, seed: 0 };
     let payloads: Vec<Reply> = match ours {
-        true => dumps.iter().map(|dump| execute(db, cx, dump)).collect(),
+        true => dumps.iter().map(|dump| tables.execute(cx, dump)).collect(),
         false => server.ask(&dumps),
     };
     let restores: Vec<Args> = core::iter::zip(&dumps, &payloads)
@@ -270,7 +280,7 @@ fn exchange(server: &mut Server, db: &mut Db, ours: bool) -> Result<(), String> 
         })
         .collect();
     for (restore, theirs) in core::iter::zip(&restores, server.ask(&restores)) {
-        let here = execute(db, cx, restore);
+        let here = tables.execute(cx, restore);
         if here != Reply::ok() || theirs != Reply::simple("OK") {
             let text = shorten(&format!("{restore:?}"), 600);
             return Err(format!(
@@ -282,7 +292,8 @@ fn exchange(server: &mut Server, db: &mut Db, ours: bool) -> Result<(), String> 
 }
 
 /// One round from an empty state; the first difference, with the commands before it that named the same keys.
-fn round(server: &mut Server, seed: u64, (scripted, streams): (bool, bool)) -> Result<(), String> {
+fn round(server: &mut Server, seed: u64, planted: Planted) -> Result<(), String> {
+    let (scripted, streams) = (said("scripted"), said("streams"));
     let mut prng = Prng::new(seed);
     let workload = match seed % 3 {
         0 => Workload { names: 12, keys: 2, wrong: 6 },
@@ -292,8 +303,7 @@ fn round(server: &mut Server, seed: u64, (scripted, streams): (bool, bool)) -> R
     let version = if seed % 2 == 0 { Version::Resp3 } else { Version::Resp2 };
     let hello = if version == Version::Resp3 { "HELLO 3" } else { "HELLO 2" };
     server.ask(&[args("FLUSHALL"), args(hello)]);
-    let (mut db, mut log) = (Db::default(), Vec::new());
-    db.listen(true);
+    let (mut tables, mut log) = (Ours::new(said("disk"), planted), Vec::new());
     for batch in 0..ROUND / BATCH {
         let (mut asked, mut named, mut expected) = (Vec::new(), Vec::new(), Vec::new());
         let mut told = Vec::new();
@@ -306,8 +316,8 @@ fn round(server: &mut Server, seed: u64, (scripted, streams): (bool, bool)) -> R
             let cx = Context { now_ms: 1, committed_ms: 1, index, seed: prng.next_u64() };
             let sent =
                 |it: &Args| if scripted { scripts::wrapped(it, version) } else { it.clone() };
-            let ours = execute(&mut db, cx, &sent(&command));
-            told.extend(db.take_events().into_iter().map(|event| (event, command.clone())));
+            let ours = tables.execute(cx, &sent(&command));
+            told.extend(tables.db.take_events().into_iter().map(|event| (event, command.clone())));
             let (there, ours) = match instead(&command, &ours) {
                 Some(other) => other,
                 None => (command.clone(), read_back(&ours, version)),
@@ -317,7 +327,6 @@ fn round(server: &mut Server, seed: u64, (scripted, streams): (bool, bool)) -> R
             expected.push(ours);
             log.push(command);
         }
-        db.check_all();
         for (i, theirs) in server.ask(&asked).into_iter().enumerate() {
             let (command, ours) = (&named[i], expected[i].clone());
             let theirs = comparable(command, theirs);
@@ -333,14 +342,42 @@ fn round(server: &mut Server, seed: u64, (scripted, streams): (bool, bool)) -> R
                 ));
             }
         }
+        tables.db.check_all();
         let at_seed = |error| format!("seed {seed}: {error}");
         events::compare(server, &told).map_err(at_seed)?;
-        exchange(server, &mut db, batch % 2 == 0).map_err(at_seed)?;
-        let restored = db.take_events().into_iter().map(|event| (event, args("RESTORE")));
+        exchange(server, &mut tables, batch % 2 == 0).map_err(at_seed)?;
+        let restored = tables.db.take_events().into_iter().map(|event| (event, args("RESTORE")));
         events::compare(server, &restored.collect::<Vec<_>>()).map_err(at_seed)?;
-        db.check_all();
+        tables.db.check_all();
     }
     Ok(())
+}
+
+fn said(word: &str) -> bool {
+    std::env::args().any(|arg| arg == word)
+}
+
+/// Whether every planted bug shows within so many rounds.
+fn mutants_are_found(port: u16, rounds: u64) -> bool {
+    let found = [
+        Mutant::CountOverwrittenFields,
+        Mutant::PushToNothing,
+        Mutant::KeepEmptyCollection,
+        Mutant::RankIgnoresTies,
+        Mutant::TrimKeepsOneMore,
+        Mutant::PopOtherEnd,
+        Mutant::EmptyResultKeepsTarget,
+        Mutant::RemoveFirstMatchOnly,
+    ]
+    .map(|mutant| {
+        // One of its own: a round that was broken off leaves notifications behind.
+        let mut server = Server::start(port);
+        let found = (0..rounds).find_map(|it| round(&mut server, it, Planted::one(mutant)).err());
+        let said = found.as_deref().and_then(|text| text.lines().next()).unwrap_or("NOT FOUND");
+        println!("{mutant:?}: {}", shorten(said, 80));
+        found.is_some()
+    });
+    !found.contains(&false)
 }
 
 fn main() -> ExitCode {
@@ -348,25 +385,22 @@ fn main() -> ExitCode {
     let commands = given.first().copied().unwrap_or(1_000_000);
     let first = given.get(1).copied().unwrap_or(0);
     let port = given.get(2).copied().unwrap_or(31_998);
-    let mut server = Server::start(u16::try_from(port).expect("a port"));
-    if std::env::args().any(|arg| arg == "values") {
+    let port = u16::try_from(port).expect("a port");
+    if said("mutants") {
+        return ExitCode::from(u8::from(!mutants_are_found(port, commands.div_ceil(ROUND))));
+    }
+    let mut server = Server::start(port);
+    if said("values") {
         values::run(&mut server);
-        let _ = server.process.kill();
-        let _ = server.process.wait();
         return ExitCode::SUCCESS;
     }
-    if std::env::args().any(|arg| arg == "scripts") {
-        let differ = scripts::run(&mut server, commands, first);
-        let _ = server.process.kill();
-        let _ = server.process.wait();
-        return ExitCode::from(u8::from(differ > 0));
+    if said("scripts") {
+        return ExitCode::from(u8::from(scripts::run(&mut server, commands, first) > 0));
     }
-    let said = |word: &str| std::env::args().any(|arg| arg == word);
-    let (scripted, streams) = (said("scripted"), said("streams"));
     let mut differences = BTreeMap::new();
     let rounds = commands.div_ceil(ROUND);
     for seed in first..first + rounds {
-        if let Err(difference) = round(&mut server, seed, (scripted, streams)) {
+        if let Err(difference) = round(&mut server, seed, Planted::NONE) {
             let name = difference.split('"').nth(1).unwrap_or_default().to_string();
             differences.entry(name).or_insert(difference);
             if differences.len() >= SHOWN {
@@ -374,8 +408,6 @@ fn main() -> ExitCode {
             }
         }
     }
-    server.process.kill().expect("it ran until now");
-    let _ = server.process.wait();
     differences.values().for_each(|difference| println!("{difference}"));
     println!("{} commands in {rounds} rounds, {} differ", rounds * ROUND, differences.len());
     ExitCode::from(u8::from(!differences.is_empty()))

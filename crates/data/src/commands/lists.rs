@@ -109,6 +109,7 @@ fn rpush(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
 
 fn push_if_there(db: &mut Writer<'_>, args: &Args, side: Side) -> Result<Reply, Reply> {
     let is_there = db.collection::<List>(args.get(1))?.is_some();
+    let is_there = is_there || db.planted().is(Mutant::PushToNothing);
     if is_there { push(db, args, side) } else { Ok(Reply::int(0)) }
 }
 

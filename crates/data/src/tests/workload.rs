@@ -108,6 +108,11 @@ const PATTERNS: &[&str] = &[
     "PFADD {log0|log1|log2|k} [<m>]",
     "PFCOUNT {log0|log1|log2|k} [log1]",
     "PFMERGE {log2|log3} log0 [log1]",
+    "GEOADD places [{NX|XX}] [CH] d d m [d d m]",
+    "GEOHASH places m m",
+    "GEODIST places m m [{km|mi}]",
+    "GEOSEARCH places FROMLONLAT 1.234 2.345 {BYRADIUS 700|BYBOX 900 600} km ASC [WITHDIST] [WITHHASH]",
+    "ZREM places m m",
     "DBSIZE",
     "RESTORE a {0|i} v [{REPLACE|ABSTTL|FREQ c|IDLETIME i}] [{REPLACE|FREQ i|IDLETIME c}]",
 ];
