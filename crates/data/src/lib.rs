@@ -124,9 +124,10 @@ pub fn execute(db: &mut Db, cx: Context, args: &Args) -> Reply {
             reply
         }
         Run::Write(run) => {
+            let any_due = db.any_due(cx.now_ms);
             let mut writer = Writer::new(db, cx);
-            for key in keys(spec, args) {
-                writer.purge(args.get(key));
+            if any_due {
+                keys(spec, args).for_each(|key| writer.purge(args.get(key)));
             }
             let reply = run(&mut writer, args).unwrap_or_else(|error| error);
             if let Some(heard) = &mut db.heard {

@@ -9,6 +9,10 @@ use storage::{
     Weigh,
 };
 
+/// A processor fetches so many bytes at once. Beyond so many lines of a string it reads ahead by itself.
+const LINE: usize = 64;
+const LINES: usize = 6;
+
 /// An entry as it is kept in memory.
 #[derive(Clone, Debug)]
 pub(crate) struct Kept {
@@ -55,7 +59,10 @@ impl Store {
     pub(crate) fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         if let Store::Memory(table) = self {
             table.touch(keys, |kept| match &kept.entry.value {
-                Value::String(bytes) => bytes.first().copied().unwrap_or_default(),
+                Value::String(bytes) => {
+                    let lines = bytes.iter().step_by(LINE).take(LINES).chain(bytes.last());
+                    lines.fold(0, |seen, byte| seen ^ byte)
+                }
                 Value::Collection(collection) => collection.touch(),
             });
         }

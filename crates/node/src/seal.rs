@@ -222,7 +222,7 @@ impl Chunks {
         let sums = crc32c_append(self.sums, &inner.to_le_bytes());
         let whole = last.then_some(sums);
         self.sums = sums;
-        let sum = place_sum(group, index, seq, whole, content);
+        let sum = if last { place_sum(group, index, seq, whole, content) } else { inner };
         let mut out = Vec::with_capacity(content.len() + 32);
         out.extend_from_slice(&[SEALED, VERSION]);
         (seq, sum).encode(&mut out);

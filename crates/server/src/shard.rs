@@ -299,11 +299,12 @@ impl<P: Served> Turns<P> {
                 Action::Release(before) => self.release = Some(before),
             }
         }
-        for conn in self.written.drain(..) {
-            conn.flush();
-        }
+        // Peers first: they work on the next round while the replies to the last one are written, a system call each.
         for peer in self.spoken.drain(..) {
             peer.flush();
+        }
+        for conn in self.written.drain(..) {
+            conn.flush();
         }
     }
 

@@ -79,12 +79,17 @@ impl Side {
         list.insert(if self == Side::Left { 0 } else { list.len() }, element);
     }
 
-    /// Takes up to `count` elements, the outermost first.
-    pub(super) fn pop(self, list: &mut List, count: usize) -> Vec<Reply> {
+    /// Removes up to `count` elements, after `each` has seen them from left to right.
+    fn remove(self, list: &mut List, count: usize, each: impl FnMut(&[u8])) {
         let count = count.min(list.len());
         let from = if self == Side::Left { 0 } else { list.len() - count };
-        let mut popped = Vec::with_capacity(count);
-        list.remove(from, from + count, |element| popped.push(Reply::bulk(element)));
+        list.remove(from, from + count, each);
+    }
+
+    /// Takes up to `count` elements, the outermost first.
+    pub(super) fn pop(self, list: &mut List, count: usize) -> Vec<Reply> {
+        let mut popped = Vec::with_capacity(count.min(list.len()));
+        self.remove(list, count, |element| popped.push(Reply::bulk(element)));
         if self == Side::Right {
             popped.reverse();
         }
@@ -125,15 +130,17 @@ fn pop(db: &mut Writer<'_>, args: &Args, side: Side) -> Result<Reply, Reply> {
     if args.len() > 3 {
         return Err(wrong_arity(lookup(args.name()).expect("it is this command's own row")));
     }
-    let counts = args.len() == 3;
-    let count =
-        if counts { at_least(args, 2, 0, "value is out of range, must be positive")? } else { 1 };
+    if args.len() == 2 {
+        let popped = db.change(args.get(1), |list| {
+            let mut popped = Reply::Null;
+            side.remove(list, 1, |element| popped = Reply::bulk(element));
+            Ok((popped, true))
+        });
+        return Ok(popped?.unwrap_or(Reply::Null));
+    }
+    let count = at_least(args, 2, 0, "value is out of range, must be positive")?;
     let popped = db.change(args.get(1), |list| Ok((side.pop(list, count), count > 0)))?;
-    Ok(match popped {
-        Some(popped) if counts => Reply::Array(popped),
-        None if counts => Reply::NullArray,
-        popped => popped.and_then(|mut one| one.pop()).unwrap_or(Reply::Null),
-    })
+    Ok(popped.map_or(Reply::NullArray, Reply::Array))
 }
 
 fn lpop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {

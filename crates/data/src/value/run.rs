@@ -7,14 +7,18 @@ use wire::{Reader, Wire};
 pub(crate) type Element<'a, const W: usize> = [&'a [u8]; W];
 
 /// Elements in one buffer.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Run<const W: usize> {
     bytes: Vec<u8>,
     len: u32,
+    /// If not 0, every element takes so many bytes, as ids and numbers mostly do: then none is looked for.
+    each: u32,
 }
 
 /// A buffer that is full grows by this part of itself, not to twice its size: most runs stay as they are.
 const SLACK: usize = 16;
+/// But by so many bytes once it has them: else a run of short elements would be moved for nearly each.
+const LEAST_SLACK: usize = 24;
 
 /// The first string, and what follows it. Most are short, and whoever looks for one passes many.
 #[inline]
@@ -56,7 +60,7 @@ impl<const W: usize> Run<W> {
 
     /// Element `at`. Panics if there is none.
     pub(crate) fn get(&self, at: usize) -> Element<'_, W> {
-        self.iter().nth(at).expect("an element of the run")
+        within(&self.bytes[self.offset(at)..]).next().expect("an element of the run")
     }
 
     /// The element whose first string is `key`, and its index.
@@ -77,6 +81,9 @@ impl<const W: usize> Run<W> {
         if at == self.len() {
             return self.bytes.len();
         }
+        if self.each > 0 {
+            return at * self.each as usize;
+        }
         let rest = (0..at * W).fold(&self.bytes[..], |rest, _| split(rest).1);
         self.bytes.len() - rest.len()
     }
@@ -89,13 +96,15 @@ impl<const W: usize> Run<W> {
     fn insert_at(&mut self, offset: usize, element: &Element<'_, W>) {
         let (len, more) = (self.bytes.len(), cost(element));
         if self.bytes.capacity() < len + more {
-            self.bytes.reserve_exact(more + len / SLACK);
+            self.bytes.reserve_exact(more + (len / SLACK).max(len.min(LEAST_SLACK)));
         }
         put(element, &mut self.bytes);
         assert_eq!(self.bytes.len(), len + more, "an element costs what was counted");
         if offset < len {
             self.bytes[offset..].rotate_right(more);
         }
+        let alike = self.len == 0 || self.each as usize == more;
+        self.each = if alike { u32::try_from(more).unwrap_or(0) } else { 0 };
         self.len += 1;
     }
 
@@ -117,11 +126,19 @@ impl<const W: usize> Run<W> {
         &mut self,
         at: usize,
         element: &Element<'_, W>,
-        each: impl FnMut(Element<'_, W>),
+        mut each: impl FnMut(Element<'_, W>),
     ) {
-        let offset = self.offset(at);
-        self.remove_at(offset, 1, each);
-        self.insert_at(offset, element);
+        let mut offset = self.offset(at);
+        let before = within(&self.bytes[offset..]).next().expect("an element of the run");
+        each(before);
+        if before.map(<[u8]>::len) != element.map(<[u8]>::len) {
+            self.remove_at(offset, 1, |_| ());
+            return self.insert_at(offset, element);
+        }
+        for part in element {
+            offset += cost(&[part]);
+            self.bytes[offset - part.len()..offset].copy_from_slice(part);
+        }
     }
 
     /// Takes the elements from `at` on.
@@ -130,13 +147,16 @@ impl<const W: usize> Run<W> {
         self.bytes.shrink_to(self.bytes.len() + self.bytes.len() / SLACK);
         let len = self.len - u32::try_from(at).expect("a part of the run");
         self.len -= len;
-        Run { bytes, len }
+        Run { bytes, len, each: self.each }
     }
 
     /// Puts the elements of another run behind these.
     pub(crate) fn append(&mut self, other: &Run<W>) {
         self.bytes.extend_from_slice(&other.bytes);
         self.len += other.len;
+        if self.each != other.each {
+            self.each = 0;
+        }
     }
 }
 

@@ -158,8 +158,12 @@ impl<const W: usize> Child<W> {
         Child { place: node.place(order), len, node: Arc::new(node) }
     }
 
-    /// The child that holds element `at`, and how many stand before it; at the seam of two, the first.
-    fn find(children: &[Child<W>], at: usize) -> (usize, usize) {
+    /// The child that holds element `at` of `len`, and how many stand before it; at the seam of two, the first.
+    fn find(children: &[Child<W>], len: usize, at: usize) -> (usize, usize) {
+        let last = children.len() - 1;
+        if at > len - children[last].len {
+            return (last, len - children[last].len); // Lists and streams grow there.
+        }
         let mut before = 0;
         for (i, child) in children.iter().enumerate() {
             if at <= before + child.len {
@@ -182,7 +186,7 @@ impl<const W: usize> Child<W> {
         match node {
             Node::Leaf(run) => run.insert(at, element),
             Node::Inner(children) => {
-                let (i, before) = Child::find(children, at);
+                let (i, before) = Child::find(children, self.len, at);
                 if let Some(more) = children[i].insert(order, at - before, element, end) {
                     children.insert(i + 1, more);
                 }
@@ -220,7 +224,7 @@ impl<const W: usize> Child<W> {
         match node {
             Node::Leaf(run) => run.remove(from, to, each),
             Node::Inner(children) => {
-                let (first, before) = Child::find(children, from + 1);
+                let (first, before) = Child::find(children, self.len, from + 1);
                 let (mut i, mut at, mut left) = (first, from - before, to - from);
                 while left > 0 {
                     let child = &mut children[i];
@@ -271,7 +275,7 @@ impl<const W: usize> Child<W> {
                 Node::Leaf(run) => return (run, passed),
                 Node::Inner(children) => {
                     // At a seam the second: an element is asked for, not a gap.
-                    let (i, before) = Child::find(children, at + 1);
+                    let (i, before) = Child::find(children, child.len, at + 1);
                     (child, passed, at) = (&children[i], passed + before, at - before);
                 }
             }
@@ -387,7 +391,7 @@ impl<const W: usize> Tree<W> {
                     return run.replace(at, element, |before| weight.take(order, &before));
                 }
                 Node::Inner(children) => {
-                    let (i, before) = Child::find(children, at + 1);
+                    let (i, before) = Child::find(children, child.len, at + 1);
                     (child, at) = (&mut children[i], at - before);
                 }
             }

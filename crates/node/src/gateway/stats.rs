@@ -31,14 +31,24 @@ struct Calls {
     failed: u64,
 }
 
+impl Calls {
+    /// So many were done, each in this time.
+    fn add(&mut self, took: Duration, count: u64) {
+        let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        self.done += count;
+        self.micros += micros * count;
+        self.spread.add(micros, count);
+    }
+}
+
 /// How many calls took how many microseconds: to an eighth, so that some hundred numbers are enough for any.
 #[derive(Clone, Debug, Default)]
 struct Spread(BTreeMap<u64, u64>);
 
 impl Spread {
-    fn add(&mut self, micros: u64) {
+    fn add(&mut self, micros: u64, calls: u64) {
         let rest = micros.max(1).ilog2().saturating_sub(3);
-        *self.0.entry(micros | ((1 << rest) - 1)).or_default() += 1;
+        *self.0.entry(micros | ((1 << rest) - 1)).or_default() += calls;
     }
 
     /// How many microseconds so many percent of all calls took at most.
@@ -88,20 +98,21 @@ impl Stats {
         if name.is_empty() {
             return;
         }
-        if !self.commands.contains_key(name) {
-            self.commands.insert(name.into(), Calls::default());
-        }
-        let calls = self.commands.get_mut(name).expect("just made");
+        let calls = self.calls(name);
         match end {
             End::Rejected => calls.rejected += 1,
             End::Done(took) => {
-                let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-                calls.done += 1;
-                calls.micros += micros;
-                calls.spread.add(micros);
+                calls.add(took, 1);
                 calls.failed += u64::from(error.is_some());
             }
         }
+    }
+
+    fn calls(&mut self, name: &str) -> &mut Calls {
+        if !self.commands.contains_key(name) {
+            self.commands.insert(name.into(), Calls::default());
+        }
+        self.commands.get_mut(name).expect("just made")
     }
 
     /// A command as a group or EXEC has answered it.
@@ -130,6 +141,15 @@ impl Stats {
             replies = busy.parts.first().map_or(&[], |part| &part.replies);
         } else if !matches!(busy.what, What::Exec { .. } | What::Spread(..) | What::Watch) {
             return; // It goes on.
+        }
+        // Most pipelines ask the same again and again, and hear no error.
+        if let [first, rest @ ..] = &busy.commands[..]
+            && replies.len() == busy.commands.len()
+            && rest.iter().all(|args| args.name() == first.name())
+            && !replies.iter().any(Reply::is_error)
+            && let Some(spec) = data::lookup(first.name()).filter(|spec| spec.subs.is_empty())
+        {
+            return self.calls(spec.name).add(took, replies.len() as u64);
         }
         for (at, args) in busy.commands.iter().enumerate() {
             let reply = replies.get(at);

@@ -27,7 +27,7 @@ impl<E: Clone + Weigh> Frozen<E> {
         if self.kept.is_some() || self.next.is_none_or(|next| hash < next) {
             return;
         }
-        let images = self.images.entry(hash).or_default();
+        let images = self.images.entry(hash).or_insert_with(|| Vec::with_capacity(1));
         if images.iter().all(|(of, _)| **of != *key) {
             images.push(match map.slot(hash, key) {
                 Some(slot) => (slot.key.clone(), Some(slot.entry.clone())),
