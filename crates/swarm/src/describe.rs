@@ -132,7 +132,7 @@ fn part(part: &Part) -> String {
         Command::Append(more) => format!("APPEND {}", value(more)),
         Command::Put(to) => format!("put {}", value(to)),
         Command::PutNew(to) => format!("put, if new, {}", value(to)),
-        Command::Push(more) => format!("RPUSH {}", value(more)),
+        Command::Push(more) | Command::PushBehind(_, more) => format!("RPUSH {}", value(more)),
         Command::Shift => "LPOP".into(),
         Command::Elements => "LRANGE".into(),
         Command::Drop => "KEYSPACE DROP".into(),

@@ -1,8 +1,11 @@
 //! Hashes, sets, sorted sets and lists, for the model of strings: a field or member is a key of its own, and a list is
 //! the string of its elements, each of which ends with a blank.
 
-use crate::model::{Command, Part};
+use crate::judge::Operations;
+use crate::model::{Answer, Command, Part, elements};
 use crate::workload::{Source, args};
+use check::Outcome;
+use std::collections::BTreeMap;
 use stdx::Bytes;
 use wire::resp::Args;
 
@@ -78,5 +81,28 @@ pub(crate) fn operation(args: &Args, key: &Bytes) -> Option<Part> {
         () if is("RPUSH", 3) => whole(Command::Push(value(2))),
         () if is("LPOP", 2) => whole(Command::Shift),
         () => None,
+    }
+}
+
+/// A push of unknown outcome whose element was read behind another came right after that one's, elements being unique.
+/// Told so, the search need not try such pushes in every order.
+pub(crate) fn place_pushes(history: &mut Operations) {
+    let mut before: BTreeMap<Bytes, Bytes> = BTreeMap::new();
+    for operation in &history.operations {
+        if let [Part { command: Command::Elements, .. }] = &operation.op[..]
+            && let Outcome::Ok(answers) = &operation.outcome
+            && let [Answer::Value(Some(list))] = &answers[..]
+        {
+            let all = || elements(list).map(Bytes::from);
+            before.extend(all().skip(1).zip(all()));
+        }
+    }
+    let unknown = history.operations.iter_mut().filter(|it| it.outcome == Outcome::Unknown);
+    for Part { command, .. } in unknown.flat_map(|it| &mut it.op) {
+        if let Command::Push(element) = command
+            && let Some(last) = before.get(element)
+        {
+            *command = Command::PushBehind(last.clone(), element.clone());
+        }
     }
 }

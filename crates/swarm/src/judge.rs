@@ -23,7 +23,7 @@ impl From<Verdict> for Finding {
     }
 }
 
-type Operations = History<Vec<Part>, Vec<Answer>>;
+pub(crate) type Operations = History<Vec<Part>, Vec<Answer>>;
 type Operation = check::Operation<Vec<Part>, Vec<Answer>>;
 
 /// What clients did and saw, and which of their writes expire.
@@ -51,7 +51,10 @@ impl Seen {
             }
             None => {}
         }
-        let history = self.with_expiries(error);
+        let mut history = self.with_expiries(error);
+        if workload == Workload::Collections {
+            crate::elements::place_pushes(history.to_mut());
+        }
         let budget = || Budget { steps, memory: 3_000_000, ..Budget::default() };
         if self.ordered_without_unseen(history.as_ref(), budget) {
             return Verdict::Ok.into();
@@ -151,7 +154,7 @@ impl Seen {
             Command::Expire(value) | Command::Push(value) => !seen.contains(&value[..]),
             Command::GetDel | Command::Del | Command::Drop => false,
             Command::Incr(_) | Command::Append(_) => false,
-            Command::Put(_) | Command::PutNew(_) => false,
+            Command::Put(_) | Command::PutNew(_) | Command::PushBehind(..) => false,
         };
         let all = history.operations.iter().enumerate();
         all.filter(|(_, op)| op.outcome == Outcome::Unknown && op.op.iter().all(unseen))

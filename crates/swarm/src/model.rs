@@ -31,6 +31,8 @@ pub enum Command {
     PutNew(Bytes),
     /// RPUSH of one element.
     Push(Bytes),
+    /// Not a client's: RPUSH of the second element, which happens only right behind the first.
+    PushBehind(Bytes, Bytes),
     /// LPOP.
     Shift,
     /// LRANGE of all elements.
@@ -153,7 +155,10 @@ fn run(state: &mut State, Part { key, command }: &Part) -> Answer {
             put(state, value);
             Answer::Int(1)
         }
-        Command::Push(element) => {
+        Command::PushBehind(last, _) if !before.as_ref().is_some_and(|it| it.ends_with(last)) => {
+            Answer::Done
+        }
+        Command::Push(element) | Command::PushBehind(_, element) => {
             let whole = [before.as_deref().unwrap_or_default(), element].concat();
             let len = elements(&whole).count();
             put(state, &Bytes::from(whole));
@@ -229,7 +234,7 @@ impl Model for Strings {
                 Command::Drop | Command::Guard(_) | Command::Expire(_) => {}
                 // What comes of these depends on what there was.
                 Command::Incr(_) | Command::Append(_) | Command::Push(_) => return None,
-                Command::Shift | Command::Elements => return None,
+                Command::PushBehind(..) | Command::Shift | Command::Elements => return None,
             }
             let first = op[..i].iter().all(|part| part.key != *key);
             if let Some(Answer::Value(Some(value))) = result.and_then(|said| said.get(i))

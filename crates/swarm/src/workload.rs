@@ -177,10 +177,11 @@ impl Source {
         }
     }
 
-    /// A request of the end that may have been sent before: an APPEND gets a token of its own, since sent again
+    /// A request of the end that may have been sent before: APPEND and RPUSH get a new token, since sent again
     /// after a lost answer it is another command, which may well be executed beside the first.
     pub(crate) fn anew(&mut self, asked: Args) -> Args {
-        if asked.is(0, "APPEND") { self.last_write(asked.get(1)) } else { asked }
+        let adds = asked.is(0, "APPEND") || asked.is(0, "RPUSH");
+        if adds { self.last_write(asked.get(1)) } else { asked }
     }
 }
 
