@@ -14,7 +14,7 @@ version=7.0.15
 nodes=${1:-1}
 units=("${@:2}")
 ((${#units[@]})) || units=(
-    type/string type/incr type/list type/list-3 type/set type/zset type/hash type/stream type/stream-cgroups
+    type/string type/incr type/list type/list-2 type/list-3 type/set type/zset type/hash type/stream type/stream-cgroups
     keyspace scan expire sort bitops bitfield hyperloglog geo dump multi scripting functions pubsub pubsubshard
     acl acl-v2 introspection introspection-2 tracking info slowlog latency-monitor other protocol quit pause
 )
@@ -49,8 +49,8 @@ fetch() {
     sed -i 's/^    r function flush$/    catch {r function flush}/' support/server.tcl
     # These units are not for servers that others have started, but need nothing else of one.
     sed -i '0,/^start_server/s/ "*external:skip"*//' unit/{acl,acl-v2,info,pubsubshard}.tcl
-    # Who runs scripts must be allowed every key, and MIGRATE is not served: the rest of this test holds.
-    sed -i '/DRYRUN command-test \(MIGRATE\|EVAL\)/d' unit/acl-v2.tcl
+    # MIGRATE is not served: the rest of this test holds.
+    sed -i '/DRYRUN command-test MIGRATE/d' unit/acl-v2.tcl
     touch ../prepared
     cd - >/dev/null
 }
@@ -67,7 +67,7 @@ cd "$cache/redis-$version"
 
 # What needs a disk, replicas or a debugger of Redis' own; how values are laid out in memory is compared elsewhere
 # (docs/compatibility.md). In database 0, as most clients are: others have narrower scripts.
-tags='-needs:debug -needs:repl -needs:save -needs:config-maxmemory -slow'
+tags='-needs:debug -needs:repl -needs:save -needs:config-maxmemory'
 status=0
 printf '%-18s %5s %7s %8s\n' unit ok failed skipped
 for i in "${!units[@]}"; do

@@ -159,6 +159,17 @@ impl Spec {
         self.flags.split(' ').any(|one| one == flag)
     }
 
+    /// The name by which rights speak of it: `sort` of `sort_near` and `sort_tag`, which do no less.
+    pub fn public_name(&self) -> &'static str {
+        match self.name {
+            "eval_near" | "eval_tag" => "eval",
+            "eval_near_ro" | "eval_tag_ro" => "eval_ro",
+            "sort_near" | "sort_tag" => "sort",
+            "sort_near_ro" | "sort_tag_ro" => "sort_ro",
+            name => name,
+        }
+    }
+
     /// Whether it must go through the log.
     pub fn is_write(&self) -> bool {
         matches!(self.run, Run::Write(_))
@@ -260,10 +271,11 @@ pub fn keys(spec: &Spec, args: &Args) -> impl Iterator<Item = usize> + use<> {
     let counted = specs.last().filter(|keys| keys.counted).map_or(0, |keys| count(args, keys));
     let mut named = Vec::new();
     for (keys, word) in specs.iter().filter_map(|keys| Some((keys, keys.behind?))) {
-        let mut all = (keys.first + 1..len).filter(|i| args.is(i - 1, word));
+        let first = if keys.limit == 0 { keys.first } else { 1 };
+        let mut all = options(args, first).filter(|at| args.is(*at, word)).map(|at| at + 1);
         match keys.limit {
             // Who says STORE twice means the last one.
-            0 => named.extend(all.next_back()),
+            0 => named.extend(all.last()),
             limit => {
                 named.extend(all.next().into_iter().flat_map(|at| at..at + (len - at) / limit));
             }
@@ -283,6 +295,18 @@ pub fn keys(spec: &Spec, args: &Args) -> impl Iterator<Item = usize> + use<> {
         (keys.first..end).step_by(keys.step)
     });
     ranges.chain(named)
+}
+
+/// Where the options stand that something follows, from `first` on. Their operands may be the same words, and are
+/// passed over as the command does: a key that is mistaken for another escapes routing and rights.
+fn options(args: &Args, first: usize) -> impl Iterator<Item = usize> {
+    let operands = |at| {
+        let is_one_of = |words: &[&str]| words.iter().any(|word| args.is(at, word));
+        let one = is_one_of(&["by", "get", "store", "storedist"]);
+        if is_one_of(&["group"]) { 2 } else { usize::from(one) }
+    };
+    let all = core::iter::successors(Some(first), move |at| Some(at + 1 + operands(*at)));
+    all.take_while(|at| at + 1 < args.len())
 }
 
 /// How many keys follow their number.

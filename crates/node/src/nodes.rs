@@ -137,9 +137,10 @@ impl Node {
 
     /// One move at a time; when a node holds nothing any more, it goes; when nothing is left to even out, that is over.
     fn next_step(&mut self, now: Now, out: &mut Effects<Node>) {
-        let asked = self.gateway.ops.values().any(|op| op.owner == Owner::Steward);
-        let change = self.next_change(now).or_else(|| self.give_up_lost(now)).filter(|_| !asked);
-        if let Some(change) = change {
+        if self.gateway.ops.values().any(|op| op.owner == Owner::Steward) {
+            return;
+        }
+        if let Some(change) = self.next_change(now).or_else(|| self.give_up_lost(now)) {
             let request = (Owner::Steward, true, Operation::Catalog(change));
             self.request(now, CATALOG_GROUP, request, out);
         }
@@ -150,6 +151,9 @@ impl Node {
         let up = |node| node == self.identity.node || self.answers(now, node);
         if let Some(partition) = catalog.stalled(&up) {
             return Some(Change::Recall { name: partition.name.clone() });
+        }
+        if catalog.register().iter().any(|(node, it)| it.disk.is_none() && up(node)) {
+            return None; // A founder is about to say in which zone it stands.
         }
         if let Some(next) = catalog.next_move(&up) {
             return Some(Change::Move { name: next.name, nodes: next.to });

@@ -166,9 +166,9 @@ impl Rights {
                 Some(category) => data::categories_of(spec, sub).contains(&category),
                 None => match what.split_once('|') {
                     Some((name, only)) => {
-                        name == spec.name && sub.eq_ignore_ascii_case(only.as_bytes())
+                        name == spec.public_name() && sub.eq_ignore_ascii_case(only.as_bytes())
                     }
-                    None => what == spec.name,
+                    None => what == spec.name || what == spec.public_name(),
                 },
             }
         };
@@ -207,7 +207,7 @@ impl Rights {
                 return Err(Denied::Key(index));
             }
         }
-        if matches!(spec.name, "sort" | "sort_ro") && !self.may_read_all() {
+        if matches!(spec.public_name(), "sort" | "sort_ro") && !self.may_read_all() {
             // BY and GET name keys by what they find.
             let strays = |i: &usize| match args.try_get(i + 1) {
                 Some(pattern) if args.is(*i, "by") => pattern.contains(&b'*'),

@@ -455,16 +455,9 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         started: WallClock(0),
         planted: Planted::NONE,
     };
-    Setup {
-        profile: run.profile.0,
-        workload: run.workload.0,
-        world,
-        node,
-        segment_bytes: disks.segment_bytes,
-        length: run.length.0,
-        witness: run.witness,
-        read_here: run.read_here,
-    }
+    let (profile, workload, length) = (run.profile.0, run.workload.0, run.length.0);
+    let (segment_bytes, witness, read_here) = (disks.segment_bytes, run.witness, run.read_here);
+    Setup { profile, workload, world, node, segment_bytes, length, witness, read_here }
 }
 
 fn sizes((split_bytes, split_rate, merge_bytes): (u64, u64, u64)) -> node::Sizes {

@@ -14,6 +14,7 @@ use stdx::Bytes;
 pub(super) struct Before {
     entries: BTreeMap<Bytes, Option<Entry>>,
     removals: Vec<u64>,
+    max_value: usize,
     sum: u64,
     /// Those who follow changes hear of none that is only rehearsed.
     followers: (Option<Box<Heard>>, Option<Box<Changes>>),
@@ -29,6 +30,7 @@ impl Db {
         self.before = Some(Box::new(Before {
             entries: BTreeMap::new(),
             removals: self.removals.clone(),
+            max_value: self.max_value,
             sum: self.sum.all(),
             followers: (self.heard.take(), self.sum.changes.take()),
             spoilt: false,
@@ -49,7 +51,7 @@ impl Db {
                 None => _ = self.remove(&key),
             }
         }
-        self.removals = before.removals;
+        (self.removals, self.max_value) = (before.removals, before.max_value);
         (self.heard, self.sum.changes) = before.followers;
         assert_eq!(self.sum.all(), before.sum, "a rehearsal has left a trace");
     }

@@ -84,8 +84,18 @@ pub(super) fn reply(value: &Value) -> Reply {
 
 /// `None` if it is too deep or too long.
 fn convert(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
-    let length = if let Value::String(text) = value { text.len() } else { 0 };
+    let reply = unweighed(value, depth, left)?;
+    let length = match &reply {
+        Reply::Bulk(bytes) => bytes.len(),
+        Reply::Simple(text) => text.len(),
+        Reply::Error(text) | Reply::Verbatim(text) => text.len(),
+        _ => 0,
+    };
     *left = left.checked_sub(size_of::<Reply>() + length)?;
+    Some(reply)
+}
+
+fn unweighed(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
     let table = match value {
         Value::String(text) => return Some(Reply::bulk(&**text)),
         Value::Number(number) => return Some(Reply::Int(whole(*number))),

@@ -41,8 +41,8 @@ const NUMBERS: [(&str, u32); 10] = [
     ("REDIS_VERSION_NUM", 0x0007_0204),
 ];
 const REDIS_VERSION: &str = "7.2.4";
-/// A command takes about as long as so many steps of a script.
-const CALL_STEPS: u64 = 50;
+/// So many bytes of arguments take about as long as a step of a script.
+const BYTES_A_STEP: usize = 32;
 
 /// As a script has it; `registers` if it is a library of functions.
 pub(super) fn library(heap: &Heap, registers: bool) -> Value {
@@ -76,6 +76,8 @@ pub(super) struct Redis<'s, 'd, 'c> {
     pub(super) registry: Option<Rc<Registry>>,
     /// A read cannot be answered yet: the script is broken off, and nobody sees what it said.
     unready: bool,
+    /// The bytes of all arguments so far.
+    passed: usize,
 }
 
 type Answer = Result<Reply, String>;
@@ -92,7 +94,19 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             Access::Write(writer) => (writer.cx(), writer.planted()),
         };
         let (resp3, seed, registry, unready) = (false, cx.seed, None, false);
-        Redis { caller: None, access, keys, reach, writes, resp3, seed, planted, registry, unready }
+        Redis {
+            caller: None,
+            access,
+            keys,
+            reach,
+            writes,
+            resp3,
+            seed,
+            planted,
+            registry,
+            unready,
+            passed: 0,
+        }
     }
 
     /// The library that is only being read, and not called yet.
@@ -126,7 +140,6 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         }
         if let Some(caller) = &mut self.caller {
             caller.admit(spec, args)?;
-            caller.spend(CALL_STEPS, 0);
         }
         let publisher = self.caller.as_mut().filter(|_| publishes(args));
         if (spec.is_write() || publisher.is_some()) && !self.writes {
@@ -232,6 +245,18 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         }
     }
 
+    /// Arguments are copied or hashed, which the interpreter does not count.
+    fn pass(&mut self, given: &[Value]) -> Result<(), Fault> {
+        if let Some(caller) = &mut self.caller {
+            self.passed += length(given);
+            caller.spend((length(given) / BYTES_A_STEP) as u64, 0);
+            if (self.passed / BYTES_A_STEP) as u64 > super::LIMITS.steps {
+                return Err(Fault::Spent("it passes too many bytes to commands"));
+            }
+        }
+        Ok(())
+    }
+
     /// `redis.acl_check_cmd`.
     fn may_call(&self, given: &[Value]) -> Result<Value, &'static str> {
         let Some(caller) = &self.caller else { return Ok(Value::Bool(true)) };
@@ -250,6 +275,10 @@ fn command(given: &[Value]) -> Result<Args, &'static str> {
     if given.is_empty() {
         return Err("ERR Please specify at least one argument for this redis lib call");
     }
+    // One long string may be given thousands of times.
+    if length(given) > super::LIMITS.bytes {
+        return Err("ERR the arguments of this call are longer than a script's memory");
+    }
     let words = given.iter().map(|value| match value {
         Value::Number(number) => Ok(Cow::Owned(lua::general(*number, 17, false).into_bytes())),
         Value::String(text) => Ok(Cow::Borrowed(&**text)),
@@ -258,12 +287,18 @@ fn command(given: &[Value]) -> Result<Args, &'static str> {
     words.collect()
 }
 
+/// The bytes of all strings among them.
+fn length(values: &[Value]) -> usize {
+    values.iter().map(|value| if let Value::String(text) = value { text.len() } else { 0 }).sum()
+}
+
 fn is_error(value: &Value) -> bool {
     matches!(value, Value::Table(table) if !table.field("err").is_nil())
 }
 
 impl Host for Redis<'_, '_, '_> {
     fn call(&mut self, heap: &Heap, function: u8, given: &[Value]) -> Result<Vec<Value>, Fault> {
+        self.pass(given)?;
         let throw = |text: &str| Err(Fault::Thrown(error(heap, text)));
         let line = |name: &str| match given {
             [Value::String(text)] => {

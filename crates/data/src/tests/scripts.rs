@@ -63,3 +63,20 @@ fn scripts_do_what_transactions_do() {
         "the planted bug is not found"
     );
 }
+
+#[test]
+fn one_long_string_is_not_copied_without_end() {
+    for (script, said) in [
+        ("local e,t={ok=s},{} for i=1,1e5 do t[i]=e end return t", "stack limit"),
+        (
+            "local t={} for i=1,500 do t[i]=s end return redis.call('exists',unpack(t))",
+            "longer than",
+        ),
+        ("while true do redis.pcall('nothing',s) end", "too many bytes"),
+    ] {
+        let command = ["EVAL", &format!("local s=('x'):rep(1e6) {script}"), "0"].iter().collect();
+        let mut caller = crate::script::Caller::new(&|_, _| Ok(()), None);
+        let reply = caller.execute(&mut Db::default(), at(1, 1), &command);
+        assert!(matches!(&reply, Reply::Error(text) if text.contains(said)), "{script}");
+    }
+}

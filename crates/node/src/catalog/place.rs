@@ -23,7 +23,7 @@ impl Catalog {
         let by_tokens = count > 1 && is_leaderless(contract.replication);
         let nodes = match by_tokens {
             true => self.by_tokens(&names, owners),
-            false => self.next_nodes(count, owners),
+            false => self.next_nodes(&contract, count, owners),
         };
         let partitions = (0..).zip(names).zip(nodes);
         let partitions = partitions
@@ -59,7 +59,7 @@ impl Catalog {
     }
 
     /// The nodes of each of the next `count` partitions.
-    fn next_nodes(&self, count: usize, replicas: usize) -> Vec<Vec<NodeId>> {
+    fn next_nodes(&self, contract: &Contract, count: usize, replicas: usize) -> Vec<Vec<NodeId>> {
         let replicas = self.nodes.len().min(replicas);
         let first = usize::try_from(self.next_group - 1).unwrap_or(0);
         let turns = first..first + count;
@@ -71,7 +71,7 @@ impl Catalog {
         let with_room = |turn: usize| {
             let mut nodes = Vec::new();
             while nodes.len() < replicas
-                && let Some(node) = self.register.roomiest(&loads, &nodes)
+                && let Some(node) = self.register.roomiest(&loads, &nodes, contract)
             {
                 loads.entry(node).and_modify(|load| load.replicas += 1);
                 nodes.push(node);
@@ -82,10 +82,10 @@ impl Catalog {
         turns.map(with_room).collect()
     }
 
-    /// One more partition, for keys that are split off.
-    pub(super) fn place(&mut self, name: String, replicas: usize) -> Partition {
-        let nodes = self.next_nodes(1, replicas).concat();
-        self.seat(name, &nodes)
+    /// One more partition, for keys that are split off. It has no name yet.
+    pub(super) fn place(&mut self, contract: &Contract, replicas: usize) -> Partition {
+        let nodes = self.next_nodes(contract, 1, replicas).concat();
+        self.seat(String::new(), &nodes)
     }
 
     /// A partition on these nodes, with a group and replicas that nobody had before.

@@ -6,7 +6,8 @@
 //! many replicas each; here every keyspace has its own number, and each step must still be right when the one before
 //! it is done.
 
-use super::{Catalog, Keyspace, Nodes, Partition, Standing};
+use super::{Catalog, Keyspace, Nodes, Partition, Stage, Standing};
+use crate::contract::Contract;
 use crate::quorum::is_leaderless;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -66,9 +67,12 @@ impl Catalog {
         self.vacating(&loads, able).or_else(|| self.register.is_balancing().then(balancing)?)
     }
 
-    /// All that would be moved if nothing else happened, in order.
+    /// All that would be moved after what is on its way, if nothing else happened, in order.
     pub fn planned(&self, able: Able<'_>) -> Vec<Planned> {
         let (mut then, mut all) = (self.clone(), Vec::new());
+        for (partition, it) in self.moves() {
+            then.end_move(&partition.name, it.epoch, it.stage == Stage::Recalled);
+        }
         let most = self.groups.len() * self.register.len();
         while let Some(next) = then.next_move(able).filter(|_| all.len() < most) {
             then.announce_move(&next.name, &next.to);
@@ -158,7 +162,7 @@ impl Catalog {
                     return None; // It is about to start.
                 }
                 let heir = heir.filter(|heir| loads.contains_key(heir));
-                to.push(heir.or_else(|| self.register.roomiest(loads, &to))?);
+                to.push(heir.or_else(|| self.register.roomiest(loads, &to, &keyspace.contract))?);
             }
             let planned = Planned { name: partition.name.clone(), from, to };
             planned.preflight(keyspace, able).is_ok().then_some(planned)
@@ -170,7 +174,7 @@ impl Catalog {
         let zones = |nodes: &[NodeId]| self.register.zones(nodes).len();
         self.movable().find_map(|(keyspace, partition)| {
             let mut from = Some(nodes(partition)).filter(|from| zones(from) < from.len())?;
-            let target = self.register.roomiest(loads, &from)?;
+            let target = self.register.roomiest(loads, &from, &keyspace.contract)?;
             from.sort_by_key(|node| loads.get(node).map(|load| Reverse(load.relief())));
             let mut could = from.iter().filter_map(|it| self.swapped(partition, *it, target));
             could.find(|it| zones(&it.to) > zones(&from) && it.preflight(keyspace, able).is_ok())
@@ -190,10 +194,14 @@ impl Catalog {
         sources.iter().rev().find_map(|(relief, source)| {
             let here = self.movable().filter(|(_, it)| it.replica_on(*source).is_some());
             let here: Vec<(&Keyspace, &Partition)> = here.collect();
+            let mut by_zone: BTreeMap<_, Vec<_>> = BTreeMap::new();
             let mut idle = targets.iter().take_while(|(cost, _)| cost < relief);
             idle.find_map(|(_, target)| {
                 let uneven = |it: &Keyspace| of(it, *target).saturating_sub(of(it, *source));
-                let could = here.iter().filter_map(|(keyspace, it)| {
+                let may_go = by_zone.entry(self.register.zone(*target)).or_insert_with(|| {
+                    here.iter().filter(|it| self.keeps_zones(**it, *source, *target)).collect()
+                });
+                let could = may_go.iter().filter_map(|(keyspace, it)| {
                     let planned = self.swapped(it, *source, *target)?;
                     planned.preflight(keyspace, able).is_ok().then_some((keyspace, planned))
                 });
@@ -226,8 +234,23 @@ impl Catalog {
         }
         let instead = |node: &NodeId| if *node == source { target } else { *node };
         let to: Vec<NodeId> = from.iter().map(instead).collect();
-        let spread = self.register.zones(&to).len() >= self.register.zones(&from).len();
-        spread.then(|| Planned { name: partition.name.clone(), from, to })
+        Some(Planned { name: partition.name.clone(), from, to })
+    }
+
+    /// Whether a partition would be in as many zones on `target` instead of `source`, and still in that of its leaders.
+    fn keeps_zones(
+        &self,
+        (keyspace, partition): (&Keyspace, &Partition),
+        source: NodeId,
+        target: NodeId,
+    ) -> bool {
+        let from = nodes(partition);
+        let to: Vec<NodeId> =
+            from.iter().copied().filter(|it| *it != source).chain([target]).collect();
+        let (before, after) = (self.register.zones(&from), self.register.zones(&to));
+        let home = keyspace.contract.zone.as_deref().map(|zone| (zone, None));
+        after.len() >= before.len()
+            && home.is_none_or(|it| after.contains(&it) || !before.contains(&it))
     }
 }
 
@@ -252,12 +275,22 @@ impl Nodes {
         nodes.iter().filter_map(|node| self.zone(*node)).collect()
     }
 
-    /// Who should get a replica beside those on `taken`: in a zone of its own if there is one, with the most room.
-    pub(super) fn roomiest(&self, loads: &Loads, taken: &[NodeId]) -> Option<NodeId> {
+    /// Who should get a replica beside those on `taken`: in a zone of its own if there is one, that of the leaders
+    /// first; with the most room.
+    pub(super) fn roomiest(
+        &self,
+        loads: &Loads,
+        taken: &[NodeId],
+        contract: &Contract,
+    ) -> Option<NodeId> {
         let zones = self.zones(taken);
         let free = loads.iter().filter(|(node, _)| !taken.contains(node));
         let shares = |node: &NodeId| self.zone(*node).is_some_and(|zone| zones.contains(&zone));
-        free.min_by_key(|(node, load)| (shares(node), load.cost(), **node)).map(|(node, _)| *node)
+        let home =
+            contract.zone.as_deref().map(|zone| (zone, None)).filter(|it| !zones.contains(it));
+        let away = |node: &NodeId| self.zone(*node) != home;
+        free.min_by_key(|(node, load)| (shares(node), away(node), load.cost(), **node))
+            .map(|(node, _)| *node)
     }
 }
 

@@ -3,6 +3,7 @@
 use super::plan::Able;
 use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned};
 use crate::contract::Replication;
+use crate::quorum::is_leaderless;
 use protocol::quorum::majority;
 use stdx::NodeId;
 
@@ -70,14 +71,15 @@ impl Catalog {
         Ok(begun)
     }
 
-    /// A partition whose move waits for a silent node, and holds up all others: one that it goes to or, over quorums,
-    /// one on which it stays.
+    /// A partition whose move waits for a silent node, and holds up all others: one that it goes to or, where nobody
+    /// leads, any that it needs.
     pub(crate) fn stalled(&self, up: Able<'_>) -> Option<&Partition> {
         self.partitions().find_map(|(keyspace, partition)| {
             let it = partition.move_underway().filter(|it| it.stage == super::Stage::Underway)?;
-            let meets_all = matches!(keyspace.contract.replication, Replication::Quorum { .. });
-            let mut needed = it.to.iter().filter(|place| meets_all || !it.from.contains(place));
-            needed.any(|(_, node)| !up(*node)).then_some(partition)
+            let is_lost = it.to.iter().any(|place| !it.from.contains(place) && !up(place.1));
+            let lacks = is_leaderless(keyspace.contract.replication)
+                && Planned::of(partition, it).preflight(keyspace, up).is_err();
+            (is_lost || lacks).then_some(partition)
         })
     }
 }

@@ -290,7 +290,7 @@ impl Catalog {
         });
         let spare = spare.map(|(number, replicas)| {
             // Named below.
-            Partition { number, ..self.place(String::new(), replicas) }
+            Partition { number, ..self.place(&reshard.contract, replicas) }
         });
         let keyspace = self.keyspaces.get_mut(name).expect("previewed a moment ago");
         keyspace.reshard = Some(reshard);

@@ -37,7 +37,7 @@ impl Pause {
         known.is_some_and(|spec| match spec.name {
             "client" => false,
             _ if !self.writes_only => true,
-            "exec" => multi.is_some_and(Multi::changes),
+            "exec" => multi.is_some_and(|multi| multi.changes),
             _ => changes(spec, args),
         })
     }

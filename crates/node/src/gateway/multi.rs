@@ -22,15 +22,10 @@ const MULTI_BYTES: usize = 32 << 20;
 pub(crate) struct Multi {
     commands: Vec<(&'static Spec, Args)>,
     bytes: usize,
+    /// Whether EXEC may change something.
+    pub(super) changes: bool,
     /// A command was refused when it was queued: EXEC will be.
     pub(crate) broken: bool,
-}
-
-impl Multi {
-    /// Whether EXEC may change something.
-    pub(super) fn changes(&self) -> bool {
-        self.commands.iter().any(|(spec, args)| super::client::changes(spec, args))
-    }
 }
 
 /// A watched key, where it lives and what was seen.
@@ -49,7 +44,7 @@ impl Conn {
     }
 
     /// Queues a command of a transaction.
-    pub(crate) fn enqueue(&mut self, spec: &'static Spec, args: Args) -> Result<(), Reply> {
+    pub(crate) fn enqueue(&mut self, (spec, args): Known, changes: bool) -> Result<(), Reply> {
         let free = [
             "ping", "echo", "time", "command", "info", "unwatch", "publish", "spublish", "config",
             "auth",
@@ -61,10 +56,16 @@ impl Conn {
             return Err(Reply::err(format!("ERR {name} is not allowed in transactions")));
         }
         let multi = self.multi.as_mut().expect("queued within MULTI");
+        // All its scripts run as the user that the connection has at its end.
+        let scripts = |(spec, _): &Known| spec.group == data::Group::Scripting;
+        if spec.name == "auth" && multi.commands.iter().any(scripts) {
+            return Err(Reply::err("ERR AUTH is not allowed behind a script in transactions"));
+        }
         multi.bytes += args.bytes_len();
         if multi.bytes > MULTI_BYTES {
-            return Err(Reply::err(format!("ERR transaction of more than {MULTI_BYTES} bytes")));
+            return Err(too_long());
         }
+        multi.changes |= changes;
         multi.commands.push((spec, args.alone()));
         self.reply(&Reply::simple("QUEUED"));
         Ok(())
@@ -202,10 +203,11 @@ impl Node {
             return Err(cross(self.catalog(), groups.into_iter()));
         }
         let group = groups.first().copied();
+        let sent = self.as_sent(&multi, group)?;
         if let Some(group) = group {
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
-        let Shares { local, publishes, commands, write } = self.divide(now, id, multi, group);
+        let Shares { local, publishes, commands, write } = self.divide(now, id, multi, sent);
         let Some(group) = group else {
             let local = self.publish_all(local, publishes, true, out);
             let replies = local.into_iter().map(|(_, reply)| reply).collect();
@@ -219,10 +221,21 @@ impl Node {
         Ok(())
     }
 
+    /// The commands of a transaction as its group is sent them, if they fit an entry with the texts of their scripts.
+    fn as_sent(&mut self, multi: &Multi, group: Option<GroupId>) -> Result<Vec<Args>, Reply> {
+        let mut left = MULTI_BYTES;
+        let all = multi.commands.iter().map(|(spec, args)| {
+            let sent = group.map_or_else(|| args.clone(), |it| self.for_group(it, spec, args));
+            left = left.checked_sub(sent.bytes_len()).ok_or_else(too_long)?;
+            Ok(sent)
+        });
+        all.collect()
+    }
+
     /// Answers what is answered here, and leaves the rest to the group.
-    fn divide(&mut self, now: Now, id: ConnId, multi: Multi, group: Option<GroupId>) -> Shares {
+    fn divide(&mut self, now: Now, id: ConnId, multi: Multi, sent: Vec<Args>) -> Shares {
         let mut shares = Shares::default();
-        for (place, (spec, args)) in multi.commands.into_iter().enumerate() {
+        for (place, ((spec, args), sent)) in multi.commands.into_iter().zip(sent).enumerate() {
             // What was allowed when it was queued may have been forbidden since.
             let denied = self.catalog().has_users().then(|| self.permit(now, id, spec, &args));
             if let Some(Err(denied)) = denied {
@@ -245,10 +258,7 @@ impl Node {
                 shares.publishes.push((place, args));
             } else {
                 shares.write |= matches!(spec.run, Run::Write(_));
-                shares.commands.push(match group {
-                    Some(group) => self.for_group(group, &args),
-                    None => args,
-                });
+                shares.commands.push(sent);
             }
         }
         shares
@@ -262,6 +272,10 @@ struct Shares {
     publishes: Vec<(usize, Args)>,
     commands: Vec<Args>,
     write: bool,
+}
+
+fn too_long() -> Reply {
+    Reply::err(format!("ERR transaction of more than {MULTI_BYTES} bytes"))
 }
 
 fn gateway_runs(spec: &Spec) -> bool {

@@ -9,15 +9,17 @@ use crate::catalog::CATALOG_GROUP;
 use crate::evidence::Evidence;
 use crate::level::Early;
 use crate::message::GroupId;
-use crate::proposal::Operation;
+use crate::proposal::{Item, Operation};
 use crate::state::Node;
-use data::{Context, Db, Group, Run, Spec};
+use data::{Context, Db, Run, Spec};
 use protocol::Effects;
 use stdx::{Duration, Instant, Now};
 use wire::resp::{Args, Reply};
 
 /// At most this many commands travel as one batch.
 const BATCH_COMMANDS: usize = 1024;
+/// Room is made at once for so many of them: those behind may go to another group.
+const FORESEEN: usize = 32;
 /// A batch takes no further command once it has this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -178,19 +180,16 @@ impl Node {
             return self.refresh_or(now, id, args, early, out);
         }
         self.tell_monitors(now, id, spec, &args);
-        let (spec, args) = match spec.group {
-            Group::Scripting => self.with_text((spec, args)),
-            _ => (spec, args),
-        };
         let conn = self.conn(id);
         if conn.multi.is_some() && conn.queues(spec) {
-            return conn.enqueue(spec, args);
+            let (meant, text) = self.with_text((spec, args.clone()));
+            return self.conn(id).enqueue((spec, args), super::client::changes(meant, &text));
         }
         conn.begun = true;
-        if spec.name.starts_with("evalsha") {
+        if spec.name.starts_with("evalsha") && self.gateway.scripts.find(args.get(1)).is_none() {
             return Err(data::script::unknown());
         }
-        if spec.name.starts_with("fcall") {
+        if self.lacks_function(spec.name, &args) {
             return self.find_function(now, id, args, out);
         }
         match spec.run {
@@ -245,13 +244,8 @@ impl Node {
                 self.block(now, id, group, args, out)
             }
             Route::One(group) => {
-                let mut write = matches!(spec.run, Run::Write(_));
-                let mut commands = vec![args];
-                if !self.is_singled_out(id) {
-                    self.gather(now, (id, group), &mut commands, &mut write);
-                }
+                let (commands, operation, write) = self.gather(now, (id, group), (spec, args));
                 self.track(id, commands.iter().flat_map(|args| keys_in(group, args)));
-                let operation = self.batch_for(group, &commands);
                 self.wait(now, id, What::Batch, commands);
                 self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
                 Ok(())
@@ -259,43 +253,52 @@ impl Node {
         }
     }
 
-    /// Adds the queued commands that go to the same group.
+    /// A command and those queued behind it that go to the same group; their request, and whether it writes.
     fn gather(
         &mut self,
         now: Now,
         (id, group): (ConnId, GroupId),
-        commands: &mut Vec<Args>,
-        write: &mut bool,
-    ) {
-        let mut bytes = commands[0].bytes_len();
-        while commands.len() < BATCH_COMMANDS && bytes < BATCH_BYTES {
-            let conn = &self.gateway.conns[&id];
-            let Some(next) = conn.queue.front() else { break };
-            let Some(spec) = data::lookup(next.name()) else { break };
-            let data = matches!(spec.run, Run::Read(_) | Run::Write(_))
-                && spec.level <= self.level
-                && !data::may_wait(spec, next)
-                && !self.gateway.pause.is_some_and(|pause| pause.holds(next, None));
-            if !data || !data::arity_ok(spec, next) || conn.muted != super::Muted::No {
-                break;
+        (spec, args): Known,
+    ) -> (Vec<Args>, Operation, bool) {
+        let most = if self.is_singled_out(id) { 1 } else { BATCH_COMMANDS };
+        let room = 1 + self.gateway.conns[&id].queue.len().min(FORESEEN);
+        let (mut commands, mut items) = (Vec::with_capacity(room), Vec::with_capacity(room));
+        let (mut next, mut write, mut bytes) = (Some((spec, args)), false, 0);
+        while let Some((spec, args)) = next.take() {
+            let sent = self.for_group(group, spec, &args);
+            write |= spec.is_write();
+            bytes += sent.bytes_len();
+            commands.push(args);
+            items.push(Item::Command(sent));
+            if commands.len() < most && bytes < BATCH_BYTES {
+                next = self.next_for(now, id, group);
             }
-            if self.route_of(&conn.keyspace, spec, next) != Route::One(group)
-                || self.catalog().has_users() && !self.permits(id, spec, next)
-                || self.lacks_function(spec.name, next)
-            {
-                break; // Taken by itself, it is refused in its turn.
-            }
-            *write |= matches!(spec.run, Run::Write(_));
-            let conn = self.gateway.conns.get_mut(&id).expect("pumped");
-            let next = conn.queue.pop_front().expect("looked at it");
-            self.tell_monitors(now, id, spec, &next);
-            let next = match spec.group {
-                Group::Scripting => self.with_text((spec, next)).1,
-                _ => next,
-            };
-            bytes += next.bytes_len();
-            commands.push(next);
         }
+        (commands, Operation::Batch(items), write)
+    }
+
+    /// Takes a connection's next command, if it may travel to this group with those before it.
+    fn next_for(&mut self, now: Now, id: ConnId, group: GroupId) -> Option<Known> {
+        let conn = &self.gateway.conns[&id];
+        let next = conn.queue.front()?;
+        let spec = data::lookup(next.name())?;
+        let data = matches!(spec.run, Run::Read(_) | Run::Write(_))
+            && spec.level <= self.level
+            && !data::may_wait(spec, next)
+            && !self.gateway.pause.is_some_and(|pause| pause.holds(next, None));
+        if !data || !data::arity_ok(spec, next) || conn.muted != super::Muted::No {
+            return None;
+        }
+        if self.route_of(&conn.keyspace, spec, next) != Route::One(group)
+            || self.catalog().has_users() && !self.permits(id, spec, next)
+            || self.lacks_function(spec.name, next)
+        {
+            return None; // Taken by itself, it is refused in its turn.
+        }
+        let conn = self.gateway.conns.get_mut(&id).expect("pumped");
+        let next = conn.queue.pop_front().expect("looked at it");
+        self.tell_monitors(now, id, spec, &next);
+        Some((spec, next))
     }
 
     /// A command for a `db<number>` that nobody has declared, as far as this node knows.
@@ -316,6 +319,7 @@ impl Node {
         if core::mem::take(&mut conn.fresh) {
             // The newest catalog does not know it either: it is empty.
             let cx = Context { now_ms: now.wall.millis(), seed, ..Context::default() };
+            let (_, args) = self.with_text((spec, args));
             let reply = data::read(&Db::default(), cx, &args).expect("nothing is due in nothing");
             self.track(id, keys_in(CATALOG_GROUP, &args)); // Its first key changes the catalog.
             self.conn(id).reply(&reply);

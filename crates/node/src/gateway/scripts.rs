@@ -1,14 +1,13 @@
 //! SCRIPT, and scripts by the digests of their texts. A node keeps those that its own clients sent it: one that it
 //! does not know is answered with NOSCRIPT, upon which clients send the text. A group is always sent the text.
 
-use super::finish::batch;
 use super::pump::Known;
 use crate::catalog::DEFAULT_GROUP;
 use crate::message::GroupId;
-use crate::proposal::Operation;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use data::script::Reach;
+use data::{Group, Spec};
 use stdx::Bytes;
 use wire::resp::{Args, Reply};
 
@@ -47,7 +46,7 @@ impl Scripts {
     }
 
     /// The text of this digest, which is used now.
-    fn find(&mut self, digest: &[u8]) -> Option<Bytes> {
+    pub(super) fn find(&mut self, digest: &[u8]) -> Option<Bytes> {
         let digest = core::str::from_utf8(digest).ok()?.to_ascii_lowercase();
         let (last, text) = self.texts.get_mut(&digest)?;
         self.uses += 1;
@@ -76,28 +75,21 @@ impl Node {
         (data::lookup(name.as_bytes()).expect("it is in the table"), words.collect())
     }
 
-    /// The request that carries commands to a group, scripts and their kind as it is sent them.
-    pub(super) fn batch_for(&self, group: GroupId, commands: &[Args]) -> Operation {
-        let strays = |args: &Args| {
-            let name = args.name().get(..4).unwrap_or_default();
-            name.eq_ignore_ascii_case(b"eval") || name.eq_ignore_ascii_case(b"sort")
-        };
-        if !commands.iter().any(strays) {
-            return batch(commands);
+    /// A command as a group is sent it: a script has its text, and of one that touches keys which it does not name,
+    /// the name says which. The connection keeps what the client said: rights go by that, also when it is sent anew.
+    pub(super) fn for_group(&mut self, group: GroupId, spec: &'static Spec, args: &Args) -> Args {
+        if spec.group != Group::Scripting && !spec.name.starts_with("sort") {
+            return args.clone();
         }
-        batch(&commands.iter().map(|args| self.for_group(group, args)).collect::<Vec<Args>>())
-    }
-
-    /// A command as a group is sent it: of one that touches keys which it does not name, the name says which.
-    pub(super) fn for_group(&self, group: GroupId, args: &Args) -> Args {
-        let home = self.catalog().partitions().find(|(_, it)| it.group == group);
+        let (_, args) = self.with_text((spec, args.clone()));
+        let home = self.catalog().served_by(group);
         let alone = home.is_none_or(|(keyspace, _)| keyspace.partitions.len() == 1);
         let reach = match (alone, group) {
             (false, _) => Reach::Tagged,
             (true, DEFAULT_GROUP) => Reach::Free,
             (true, _) => Reach::Near,
         };
-        reach.bound(args).unwrap_or_else(|| args.clone())
+        reach.bound(&args).unwrap_or(args)
     }
 
     /// SCRIPT and its subcommands.

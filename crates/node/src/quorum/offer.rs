@@ -3,6 +3,7 @@
 
 use crate::contract::Replication;
 use data::{Group, Run, Spec};
+use wire::resp::Reply;
 
 /// What becomes of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,4 +76,21 @@ pub(super) fn listed(replication: Replication) -> [(&'static str, String); 3] {
         ("writes", names(|offer| matches!(offer, Offer::Sets | Offer::Deletes | Offer::Clears))),
         ("refuses", names(|offer| matches!(offer, Offer::Refused(_)))),
     ]
+}
+
+/// A write asks for fewer acknowledgements than its keyspace needs.
+pub(super) fn too_few(name: &str, least: usize) -> Reply {
+    Reply::err(format!(
+        "ERR keyspace {name} bounds how old a read is (STALENESS): each of its writes waits for W={least} replicas at \
+         least"
+    ))
+}
+
+/// Nothing was written: it is safe to retry, and clients do.
+pub(super) fn wrong_clock(name: &str, ahead: i64) -> Reply {
+    Reply::err(format!(
+        "CLUSTERDOWN the clock of this node is wrong by {} ms: it stamps no writes to keyspace {name} (CONFLICT lww); \
+         ask another node",
+        ahead / 1000
+    ))
 }

@@ -82,7 +82,8 @@ impl Node {
             let core = member.core.versions().expect("it learns");
             // Whoever leaves and is silent is not waited for: should it come back, it brings home what it knows.
             let met = |owner| core.has_met(owner) || !stays(owner) && !self.answers(now, owner);
-            if member.info.owners().iter().all(met) {
+            let owners = member.info.owners();
+            if owners.iter().all(met) && owners.iter().any(|owner| core.has_met(owner)) {
                 done.push((partition.group, partition.name.clone(), it.epoch));
             }
         }

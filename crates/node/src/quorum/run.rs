@@ -1,6 +1,7 @@
 //! A batch of commands: each asks the core for each of its keys, and the replies go back together. Commands that
 //! share no key run side by side; those that do, one after the other, in the order in which the client sent them.
 
+use super::offer::{too_few, wrong_clock};
 use super::plan::{Plan, Task, context, inner, is_lww, siblings};
 use super::served::{Core, Said, Word};
 use super::{Quorums, register, walk};
@@ -226,8 +227,7 @@ impl Node {
                 Err(error) => Command::Done(error),
             },
             Item::Exec { .. } => refuse("transactions are"),
-            Item::Index => refuse("an index is"),
-            Item::Caller(_) | Item::Effects { .. } => refuse("scripts are"),
+            Item::Index | Item::Caller(_) | Item::Effects { .. } => refuse("this is"),
         };
         let commands = match operation {
             Operation::Batch(items) | Operation::BatchFull(items) => {
@@ -465,22 +465,6 @@ fn least_acks(contract: &Contract) -> usize {
         Replication::Quorum { w, .. } if contract.staleness.is_some() => w.into(),
         _ => 1,
     }
-}
-
-fn too_few(name: &str, least: usize) -> Reply {
-    Reply::err(format!(
-        "ERR keyspace {name} bounds how old a read is (STALENESS): each of its writes waits for W={least} replicas at \
-         least"
-    ))
-}
-
-/// Nothing was written: it is safe to retry, and clients do.
-fn wrong_clock(name: &str, ahead: i64) -> Reply {
-    Reply::err(format!(
-        "CLUSTERDOWN the clock of this node is wrong by {} ms: it stamps no writes to keyspace {name} (CONFLICT lww); \
-         ask another node",
-        ahead / 1000
-    ))
 }
 
 /// What a client hears if too few replicas answered.

@@ -83,6 +83,16 @@ fn no_zone_has_two_replicas_while_another_has_none() {
 }
 
 #[test]
+fn a_replica_stays_where_leaders_are_to_live() {
+    let mut cluster = cluster(&["a", "b", "c", "d"], |config| config);
+    cluster.does("KEYSPACE CREATE near PARTITIONS 8 ZONE d");
+    cluster.does("NODE REBALANCE");
+    cluster.comes_to_rest();
+    let partitions = &cluster.core(0).catalog().get("near").unwrap().partitions;
+    assert!(partitions.iter().all(|it| it.replica_on(NodeId(4)).is_some()), "{partitions:?}");
+}
+
+#[test]
 fn a_node_holds_as_much_as_it_weighs() {
     let mut cluster = cluster(&[""; 3], |config| config);
     cluster.does("KEYSPACE CREATE a PARTITIONS 13 REPLICATION raft N=1");

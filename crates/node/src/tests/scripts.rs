@@ -186,3 +186,33 @@ fn a_pipeline_too_long_for_one_rehearsal_is_answered_whole() {
     let counted: Vec<String> = (1..=12).map(|n| format!(":{n}")).collect();
     assert_eq!(trio.run_all(1, ConnId(1), commands), counted.join(" "));
 }
+
+#[test]
+fn rights_go_by_what_a_client_has_said_and_what_it_does() {
+    let mut trio = trio();
+    let rules = "ACL SETUSER a on >x ~a* +@all -eval";
+    trio.run(0, 1, &[rules, "SCRIPT LOAD return(1)", "RPUSH a secret"]);
+    let call = format!("EVALSHA {} 0", data::script::digest(b"return(1)"));
+    assert_eq!(trio.run(0, 2, &["AUTH a x", "MULTI", &call, "EXEC"]), "+OK +OK +QUEUED *1 :1");
+    for line in [
+        "EVAL_NEAR return(1) 0",
+        "SORT_NEAR a BY nosort GET *",
+        "SORT a STORE victim BY store alpha",
+        "GEORADIUS a 1 1 1 km STORE store asc",
+        "XREADGROUP COUNT 1 GROUP streams a STREAMS victim >",
+    ] {
+        let said = trio.run(0, 2, &[line]);
+        assert!(said.starts_with('-') && said.contains("permissions"), "{line}: {said}");
+    }
+}
+
+/// Each short call stands for a long text, and a request must fit a frame between nodes.
+#[test]
+fn the_texts_of_scripts_count_where_bytes_are_bounded() {
+    let mut trio = trio();
+    let script = format!("return(1)--{}", "x".repeat(900_000));
+    trio.run(0, 1, &[&format!("SCRIPT LOAD {script}")]);
+    let call = format!("EVALSHA {} 0", data::script::digest(script.as_bytes()));
+    let said = trio.run(0, 1, &[&["MULTI"][..], &[&*call; 40], &["EXEC"]].concat());
+    assert!(said.contains("-ERR transaction of more than"), "{said}");
+}

@@ -160,6 +160,9 @@ fn a_cluster_grows_and_shrinks_under_load() {
     let output = output.expect("the binary runs");
     let verdict = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{verdict}; {:?}", load.out.lines());
+    load.err_to_the_end(); // And all that it has printed is read.
+    let none = |line: &String| line.starts_with("error answers") && line.ends_with(" 0");
+    assert!(load.out.lines().iter().any(none), "{:?}", load.out.lines());
     // The one that was killed comes back to a cluster that does without it.
     cluster.launch(4);
     let last = cluster.process(4).err_to_the_end();
