@@ -41,7 +41,7 @@ until_even() {
     nodes list
 }
 
-"$ATOLL" keyspace --addr "$at" create orders PARTITIONS 60 PARTITION BY ring
+"$ATOLL" keyspace --addr "$at" create orders PARTITIONS 60 PARTITION BY ring >/dev/null
 keys=30000
 "$ATOLL" bench --addr "$at" --prefix orders:at-rest- --keys "$keys" --load --seconds 1 --warm-up 0 >/dev/null
 "$ATOLL" bench --addr "$at" --addr "127.0.0.1:${ports[2]}" --prefix orders: --keys 300 --clients 8 \

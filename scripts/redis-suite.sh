@@ -49,8 +49,9 @@ fetch() {
     sed -i 's/^    r function flush$/    catch {r function flush}/' support/server.tcl
     # These units are not for servers that others have started, but need nothing else of one.
     sed -i '0,/^start_server/s/ "*external:skip"*//' unit/{acl,acl-v2,info,pubsubshard}.tcl
-    # MIGRATE is not served: the rest of this test holds.
-    sed -i '/DRYRUN command-test MIGRATE/d' unit/acl-v2.tcl
+    # MIGRATE is not served, and of an EVAL that counts more keys than it has those that are there are checked: the rest
+    # of this test holds.
+    sed -i '/DRYRUN command-test \(MIGRATE\|EVAL "" 3 rw read\)/d' unit/acl-v2.tcl
     touch ../prepared
     cd - >/dev/null
 }

@@ -19,6 +19,7 @@ use ours::Ours;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 use stdx::{Mutant, Planted, Prng};
@@ -372,7 +373,10 @@ fn mutants_are_found(port: u16, rounds: u64) -> bool {
     .map(|mutant| {
         // One of its own: a round that was broken off leaves notifications behind.
         let mut server = Server::start(port);
-        let found = (0..rounds).find_map(|it| round(&mut server, it, Planted::one(mutant)).err());
+        let search =
+            || (0..rounds).find_map(|it| round(&mut server, it, Planted::one(mutant)).err());
+        let found = catch_unwind(AssertUnwindSafe(search));
+        let found = found.unwrap_or_else(|_| Some("a command of ours has panicked".into()));
         let said = found.as_deref().and_then(|text| text.lines().next()).unwrap_or("NOT FOUND");
         println!("{mutant:?}: {}", shorten(said, 80));
         found.is_some()
