@@ -3,6 +3,7 @@
 # one redis-server on the same disk, in turn inside each repeat. Prints medians, and how the ratio of each test stands to
 # that of GET (tests that write nothing) or SET.
 #   DATA=folder on the disk to measure  REPS=5  N=requests  SIZE=bytes of a value  KEYS=100000  TESTS=set,get
+#   With -P 16 a test has 8 times N requests, LRANGE excepted, so that it lasts about as long.
 #   FSYNC=always|no: whether redis-server syncs each write, or keeps all in memory only
 # Without SIZE, KEYS and TESTS: what redis-benchmark does by default, its whole set on one key of each type.
 # Quote ratios: absolute figures of a shared machine mean little (shared/reference/baselines.md).
@@ -19,6 +20,7 @@ done
 find_atoll
 reps=${REPS:-5}
 count=${N:-100000}
+tests=${TESTS:-ping,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange,mset}
 size=${SIZE:-3}
 fsync=${FSYNC:-always}
 [[ $fsync == no ]] && log=no || log=yes
@@ -44,16 +46,21 @@ leader=$(redis-cli -p $((first + 1)) keyspace show default | awk 'p=="leader"{pr
 other=$((leader % 3 + 1))
 echo "# leader: node $leader; -c 50 -d $size ${KEYS:+-r $KEYS }-n $count; $reps repeats; redis-server fsync $fsync; $(nproc) cores; $(date -u +%F)"
 
-# one SYSTEM PORT PIPELINE: lines `system pipeline test requests/s p50-ms p99-ms`.
+# one SYSTEM PORT PIPELINE TEST: lines `system pipeline test requests/s p50-ms p99-ms`.
 one() {
-    redis-benchmark -p "$2" ${TESTS:+-t "$TESTS"} -P "$3" -n "$count" -c 50 -d "$size" ${KEYS:+-r "$KEYS"} --csv |
-        tr -d '"' | awk -F, -v s="$1" -v p="$3" 'NR>1{print s"\t"p"\t"$1"\t"$2"\t"$5"\t"$7}'
+    local requests=$count
+    [[ $3 == 1 || $4 == lrange* ]] || requests=$((8 * count))
+    redis-benchmark -p "$2" -t "$4" -P "$3" -n "$requests" -c 50 -d "$size" ${KEYS:+-r "$KEYS"} --csv |
+        tr -d '"' | awk -F, -v s="$1" -v p="$3" 'NR>1 && !/needed to benchmark/{print s"\t"p"\t"$1"\t"$2"\t"$5"\t"$7}'
 }
 for ((rep = 1; rep <= reps; rep++)); do
     for pipeline in 1 16; do
-        one atoll-leader $((first + leader)) "$pipeline"
-        one redis $((first + 50)) "$pipeline"
-        one atoll-other $((first + other)) "$pipeline"
+        # Test by test: the two sides of a ratio are measured within a second or two of each other.
+        for test in ${tests//,/ }; do
+            one atoll-leader $((first + leader)) "$pipeline" "$test"
+            one redis $((first + 50)) "$pipeline" "$test"
+            one atoll-other $((first + other)) "$pipeline" "$test"
+        done
     done
 done >"$data/rows"
 

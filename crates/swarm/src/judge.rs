@@ -150,9 +150,8 @@ impl Seen {
                 !seen.contains(&value[..])
             }
             Command::Get | Command::Exists | Command::Elements | Command::Guard(_) => true,
-            Command::Shift => true, // Perhaps: then the longer search will tell.
             Command::Expire(value) | Command::Push(value) => !seen.contains(&value[..]),
-            Command::GetDel | Command::Del | Command::Drop => false,
+            Command::GetDel | Command::Del | Command::Drop | Command::Shift => false,
             Command::Incr(_) | Command::Append(_) => false,
             Command::Put(_) | Command::PutNew(_) | Command::PushBehind(..) => false,
         };

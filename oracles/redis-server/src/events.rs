@@ -63,6 +63,10 @@ pub(crate) fn compare(server: &mut Server, ours: &[(data::Event, Args)]) -> Resu
         match (ours.get(at), theirs.get(at)) {
             (Some(one), Some(other)) if same(one, other) => at += 1,
             (Some((_, cause)), _) if fails(cause) => _ = ours.remove(at),
+            // What Redis told was taken for such a one's, and is this one's.
+            (Some(one), _) if at > 0 && fails(&ours[at - 1].1) && same(one, &theirs[at - 1]) => {
+                ours.remove(at - 1);
+            }
             _ => break,
         }
     }

@@ -105,7 +105,8 @@ const PATTERNS: &[&str] = &[
     "{TYPE|EXISTS|DEL|PERSIST|TTL} a",
     "{RENAME|RENAMENX} a a",
     "COPY a a [REPLACE]",
-    "PFADD {log0|log1|log2|k} [<m>]",
+    // Not where strings are read and changed: the bytes of an estimate differ from Redis' (docs/compatibility.md).
+    "PFADD {log0|log1|log2} [<m>]",
     "PFCOUNT {log0|log1|log2|k} [log1]",
     "PFMERGE {log2|log3} log0 [log1]",
     "GEOADD places [{NX|XX}] [CH] d d m [d d m]",
