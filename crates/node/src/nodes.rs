@@ -209,7 +209,14 @@ impl Node {
         let current = group.raft.configuration();
         let is = |next: &Members| (&next.0, &next.1) == (&current.voters, &current.learners);
         let there = |node| node == self.identity.node || self.answers(now, node);
-        let next = members(register.electorate(&current.voters, there));
+        let mut voters = register.electorate(&current.voters, there);
+        // Fewer vote only when those who leave are empty: until then the cluster is as large as it was, and may lose as
+        // many.
+        let holds = |node| current.voters.contains(node) && self.catalog().holds_any(node);
+        if voters.len() < current.voters.len() && register.leaving().any(holds) {
+            voters = current.voters.clone();
+        }
+        let next = members(voters);
         let wanted = members(register.electorate(&current.voters, |_| true));
         let done = is(&wanted) && group.raft.is_settled();
         (Some(next).filter(|next| !is(next)), done)

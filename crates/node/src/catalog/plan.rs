@@ -116,7 +116,18 @@ impl Catalog {
                 ));
             }
         }
-        Ok(())
+        // Others may be leaving, and need the same places. Older nodes do not ask this.
+        let needs = |it: &Partition| it.move_underway().map_or(it.members.len(), |it| it.to.len());
+        let short = self.partitions().map(|(_, it)| it).find(|it| needs(it) > all.len());
+        match short.filter(|_| self.level >= crate::level::ZONES.0 && heir.is_none()) {
+            Some(it) => Err(format!(
+                "keyspace {} has {} replicas, and only {} nodes would stay: let another node join first",
+                it.name,
+                needs(it),
+                all.len()
+            )),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn loads(&self, able: Able<'_>) -> Loads {

@@ -120,6 +120,29 @@ fn who_joins_gets_its_share_unasked() {
     assert_eq!(trio.run(3, 1, &["GET a:1"]), "$1 x");
 }
 
+/// As seed 192 of a campaign found: two left at once for one free place, and a single node voted in the catalog.
+#[test]
+fn no_more_nodes_leave_than_can_be_done_without() {
+    let mut cluster = cluster(&[""; 4], |config| config);
+    cluster.crash(3);
+    cluster.pass(10_000);
+    cluster.does("NODE DECOMMISSION 2");
+    let said = cluster.says("NODE DECOMMISSION 3");
+    assert!(said.contains("default has 3 replicas, and only 2 nodes would stay"), "{said}");
+}
+
+#[test]
+fn the_catalog_keeps_its_voters_while_a_lost_node_waits_for_its_heir() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["LLEN none"]);
+    trio.cut = Some(NodeId(3));
+    trio.turns(10_000);
+    let heir = crate::Newcomer { replaces: Some(NodeId(3)), ..newcomer(4, 1_004) };
+    trio.ask_to_join(0, heir).unwrap();
+    trio.turns(3_000);
+    assert_eq!(trio.electorate().0, [1, 2, 3]);
+}
+
 #[test]
 fn no_step_begins_without_its_quorum() {
     let mut cluster = cluster(&[""; 5], |config| config);
