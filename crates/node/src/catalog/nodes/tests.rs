@@ -51,4 +51,9 @@ fn votes_are_spread_over_zones() {
     let four = NodeSet::from_iter([NodeId(1)]);
     let able = |node: NodeId| node.0 != 5;
     assert_eq!(nodes.electorate(&four, able), set(&[1, 2, 4]), "three seats: zone b comes first");
+    let late = self::nodes(&["a", "a", "b", "c"]);
+    for voters in [[1, 2, 3], [1, 3, 4]] {
+        assert_eq!(late.electorate(&set(&voters), |_| true), set(&[1, 3, 4]));
+    }
+    assert_eq!(late.electorate(&set(&[1, 2, 3]), |node| node.0 != 4), set(&[1, 2, 3]));
 }
