@@ -61,10 +61,17 @@ wait_ready() {
     done
 }
 
-# kill_leader SECONDS: kill -9 to whoever leads the keyspace `default`; it is started again after so long.
-kill_leader() {
+# The number of the node that leads the keyspace `default`, once one does.
+leader() {
     local n='' ask=("$ATOLL" keyspace show default --addr "127.0.0.1:${ports[0]}")
     until [[ "$n" =~ ^[1-9]$ ]]; do n=$("${ask[@]}" | awk '$1 == "leader" { print $2 }') || sleep 0.1; done
+    echo "$n"
+}
+
+# kill_leader SECONDS: kill -9 to that node; it is started again after so long.
+kill_leader() {
+    local n
+    n=$(leader)
     kill -KILL "${pids[n - 1]}"
     wait "${pids[n - 1]}" 2>/dev/null || true
     echo "node $n led and was killed"

@@ -74,7 +74,11 @@ printf '%-18s %5s %7s %8s\n' unit ok failed skipped
 for i in "${!units[@]}"; do
     unit=${units[i]}
     log=${unit//\//_}
-    TERM=dumb timeout 1800 ./runtest --host 127.0.0.1 --port "${ports[i % nodes]}" --baseport $((${FIRST_PORT:-25000} + 300)) \
+    port=${ports[i % nodes]}
+    # It counts invalidations and their order. A follower tells of a write later than it is acknowledged, and so may tell
+    # of one that came before the read (docs/compatibility.md).
+    [[ $unit != tracking ]] || port=${ports[$(leader) - 1]}
+    TERM=dumb timeout 1800 ./runtest --host 127.0.0.1 --port "$port" --baseport $((${FIRST_PORT:-25000} + 300)) \
         --portcount 100 --clients 1 --durable --ignore-encoding --singledb --timeout 1500 --tags "$tags" \
         --skipfile "$work/skip" --single "unit/$unit" >"$logs/$log" 2>&1 || true
     failed=$(count err "$log")
