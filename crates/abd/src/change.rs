@@ -25,7 +25,7 @@ use crate::step::Handled;
 use crate::{Abd, Change, Ignored, Message, Version};
 use alloc::vec::Vec;
 use protocol::{Effects, Mutant, NodeId, Now, Position};
-use stdx::Bytes;
+use stdx::{Bytes, Duration, Instant};
 
 /// What an old owner has sent.
 pub(crate) struct Fetched {
@@ -34,6 +34,16 @@ pub(crate) struct Fetched {
     pub(crate) registers: Vec<(Bytes, Version)>,
     pub(crate) last: bool,
     pub(crate) sealed: bool,
+}
+
+/// How fast an old owner gives what it holds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pace {
+    epoch: u64,
+    /// Its records ended here when it was first asked. Later ones go at once, or writes could outrun the copy for ever.
+    end: Position,
+    /// What was sent has had its time by then.
+    paid: Instant,
 }
 
 impl Abd {
@@ -107,7 +117,7 @@ impl Abd {
     /// An owner to be asks for what is here.
     pub(crate) fn on_fetch(
         &mut self,
-        from: NodeId,
+        (now, from): (Now, NodeId),
         (epoch, start, seal): (u64, Position, bool),
         out: &mut Effects<Abd>,
     ) -> Handled {
@@ -118,8 +128,23 @@ impl Abd {
         if seal {
             self.promise(epoch, out);
         }
-        let (registers, next, last) = self.table.since(start, self.config.chunk_bytes);
         let sealed = self.standing.promised >= epoch;
+        self.pace.take_if(|pace| pace.epoch != epoch);
+        let pace = self.pace.get_or_insert(Pace { epoch, end: out.reached(), paid: now.mono });
+        // Behind a seal clients wait. Who is ignored asks again after its patience, so that much is given ahead.
+        let is_paced = self.config.fetch_rate > 0 && !sealed && start < pace.end;
+        if is_paced && pace.paid > now.mono + self.config.patience {
+            return Err(Ignored::TooSoon);
+        }
+        let (registers, next, last) = self.table.since(start, self.config.chunk_bytes);
+        if is_paced {
+            let size = |(key, it): &(Bytes, Version)| {
+                key.len() + it.value.as_ref().map_or(0, |it| it.len())
+            };
+            let bytes = registers.iter().map(size).sum::<usize>() as u64;
+            let takes = Duration::from_micros(bytes * 1_000_000 / self.config.fetch_rate);
+            pace.paid = pace.paid.max(now.mono) + takes;
+        }
         assert!(sealed || !seal, "it answers, and has not promised");
         out.send(from, Message::Chunk { epoch, start, next, registers, last, sealed });
         Ok(())

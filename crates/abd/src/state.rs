@@ -29,6 +29,8 @@ pub struct Config {
     pub spare_log: u64,
     /// Who fetches registers gets about so many bytes at a time.
     pub chunk_bytes: usize,
+    /// And all of them together so many a second, of what was here when the first one asked; 0: no limit.
+    pub fetch_rate: u64,
     /// A named bug, for tests.
     pub planted: Planted,
 }
@@ -41,6 +43,8 @@ pub struct Abd {
     pub(crate) standing: Standing,
     /// This replica is about to be an owner.
     pub(crate) change: Option<Joining>,
+    /// Others are, and fetch from this one.
+    pub(crate) pace: Option<crate::change::Pace>,
     /// Who was refused because of a seal: they are told when there is another epoch.
     pub(crate) refused: NodeSet,
     /// What an owner holds; empty elsewhere.
@@ -160,6 +164,8 @@ pub(crate) enum Timer {
 pub enum Ignored {
     /// An answer to what nobody asks, or asks any more.
     NotAsked,
+    /// Registers are fetched faster than they may leave.
+    TooSoon,
     /// Only an owner holds registers.
     NotAnOwner,
     /// No honest replica says such a thing.
@@ -178,6 +184,7 @@ impl fmt::Display for Ignored {
             Ignored::Malformed => "malformed",
             Ignored::OtherEpoch => "another epoch",
             Ignored::Sealed => "sealed",
+            Ignored::TooSoon => "too soon",
         })
     }
 }
@@ -192,6 +199,7 @@ impl Abd {
         Abd {
             standing,
             change: None,
+            pace: None,
             refused: NodeSet::new(),
             table: Table::default(),
             operations: BTreeMap::new(),

@@ -113,7 +113,9 @@ impl Abd {
             }
             Message::Stored { ticket } => self.on_stored(from, ticket, out),
             Message::Configured(configuration) => self.on_configured(from, configuration, out),
-            Message::Fetch { epoch, next, seal } => self.on_fetch(from, (epoch, next, seal), out),
+            Message::Fetch { epoch, next, seal } => {
+                self.on_fetch((now, from), (epoch, next, seal), out)
+            }
             Message::Chunk { epoch, start, next, registers, last, sealed } => {
                 let chunk = Fetched { start, next, registers, last, sealed };
                 self.on_chunk(now, from, (epoch, chunk), out)

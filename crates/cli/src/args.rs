@@ -73,7 +73,7 @@ pub(crate) enum Command {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Dev {
     /// How many nodes
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub(crate) nodes: u16,
     /// Where the data lives; without it in a temporary folder, removed at the end
     #[arg(long)]
@@ -189,6 +189,9 @@ pub(crate) enum KeyspaceVerb {
         /// Clauses, such as `READS index`, `ZONE eu` (`ZONE none` for any) or `REPLICATION raft N=5`
         #[arg(required = true)]
         contract: Vec<String>,
+        /// Only show which replicas would move
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Drop a keyspace with all its keys; the name is free afterwards
     Drop {

@@ -50,9 +50,13 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
                 out::note(format_args!("feature level of the cluster: {level}"));
             }
         }
-        KeyspaceVerb::Alter { name, contract } => {
+        KeyspaceVerb::Alter { name, contract, dry_run } => {
             let mut words = vec!["KEYSPACE", "ALTER", name];
             words.extend(contract.iter().flat_map(|clause| clause.split_whitespace()));
+            if *dry_run {
+                words.push("DRYRUN");
+                return membership::planned(&mut client, &words);
+            }
             client.ask(&words)?;
             let shown = client.ask(&["KEYSPACE", "SHOW", name])?;
             rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));

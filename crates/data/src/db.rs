@@ -271,6 +271,7 @@ impl Db {
             self.note(&key, Change::Expired);
             if let Some(old) = self.table.remove(&key) {
                 self.sum.take(&key, old.weight, false);
+                self.note_size(&key, &old.entry);
                 self.remains.take(old.entry.value);
             }
             self.removed(&key);
@@ -314,11 +315,13 @@ impl Db {
         assert!(entry.version >= 1, "a stored entry was written at least once");
         assert!(entry.created <= entry.modified, "written before it was created");
         self.keep(key);
+        self.note_size(key, &entry);
         let (expiry, weight) = (entry.expiry, self.sum.weigh(key, &entry));
         let old = self.table.insert(key, Kept { entry, weight });
         self.sum.add(key, weight);
         if let Some(old) = &old {
             self.sum.take(key, old.weight, true);
+            self.note_size(key, &old.entry);
         }
         self.index(key, old.as_ref().and_then(|old| old.entry.expiry), expiry);
         if let Some(old) = old {
@@ -343,6 +346,7 @@ impl Db {
         self.keep(key);
         let Kept { entry: old, weight } = self.table.remove(key)?;
         self.sum.take(key, weight, false);
+        self.note_size(key, &old);
         self.removed(key);
         if let Some(at) = old.expiry {
             let was_indexed = self.expiries.remove(&(at, Bytes::from(key)));

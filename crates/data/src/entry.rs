@@ -54,6 +54,11 @@ impl Entry {
         goes_on.then_some(next)
     }
 
+    /// Whether it has more than so many bytes, and can be written in parts.
+    pub(crate) fn is_longer(&self, max_bytes: usize) -> bool {
+        self.value.is_large() && self.value.bytes_len() > max_bytes
+    }
+
     /// What its digest is made of, in bytes that do not grow with the value.
     pub(crate) fn encode_brief(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&[WHOLE, VERSION]);

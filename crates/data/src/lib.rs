@@ -60,7 +60,7 @@ mod tests;
 mod value;
 mod view;
 
-pub use changes::Changed;
+pub use changes::{Attempt, Changed, Left};
 pub use commands::{awaited, lost, may_wait, offers, only, patience, settled};
 pub use db::Db;
 pub use entry::Entry;

@@ -23,7 +23,7 @@ impl Db {
     pub fn needs(&self, args: &Args, seed: u64, into: &mut Needs) {
         into.keys.extend(command_keys(args).map(Bytes::from));
         let name = args.name();
-        let mut from = |from, count| into.stretches.push(Stretch { from, count });
+        let mut from = |from, count| into.stretches.push(Stretch::outlines(from, count));
         if name.eq_ignore_ascii_case(b"keys") {
             from(0, usize::MAX);
         } else if name.eq_ignore_ascii_case(b"randomkey") {
@@ -60,7 +60,10 @@ impl Db {
                 // With more, KEYS is refused, whatever is removed before it is executed.
                 return len.saturating_sub(named) <= KEYS_LIMIT;
             }
-            stretch.count += passed;
+            // With values, a step ends wherever the load has (`slice`).
+            if stretch.values.is_none() {
+                stretch.count += passed;
+            }
             true
         });
         self.table.want(&needs, ahead).map_err(|Ticket(ticket)| ticket)

@@ -39,8 +39,7 @@ struct Leaving {
 impl View {
     /// Writes an entry, or as much of it as fits.
     fn write(&mut self, key: &[u8], entry: &Entry, max_bytes: usize, out: &mut Vec<u8>) {
-        let is_long = entry.value.is_large() && entry.value.bytes_len() > max_bytes;
-        if is_long || !self.leaving.is_empty() {
+        if entry.is_longer(max_bytes) || !self.leaving.is_empty() {
             let (key, entry) = (Bytes::from(key), entry.clone());
             self.leaving.push_back(Leaving { key, entry, next: 0, whole: true });
         } else {
@@ -133,6 +132,12 @@ impl Db {
     }
 
     fn load(&mut self, part: Part) -> Result<(), WireError> {
+        let Some((key, entry)) = self.assemble(part)? else { return Ok(()) };
+        if self.append(key, entry) { Ok(()) } else { Err(WireError::Invalid("key given twice")) }
+    }
+
+    /// The entry that this part makes whole, if it does.
+    pub(crate) fn assemble(&mut self, part: Part) -> Result<Option<(Bytes, Entry)>, WireError> {
         let Part { key, mut entry, goes_on } = part;
         if let Some((of, Entry { mut value, .. })) = self.arriving.take().map(|one| *one) {
             if of != key {
@@ -143,9 +148,9 @@ impl Db {
         }
         if goes_on {
             self.arriving = Some(Box::new((key, entry)));
-            return Ok(());
+            return Ok(None);
         }
-        if self.append(key, entry) { Ok(()) } else { Err(WireError::Invalid("key given twice")) }
+        Ok(Some((key, entry)))
     }
 
     /// As [`Db::insert`], for an entry of a snapshot; false if its key was there, or is out of order.

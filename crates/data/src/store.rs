@@ -47,11 +47,11 @@ impl Store {
         }
     }
 
-    /// What stands under a key of a table in memory, where nothing is ever missing.
+    /// What stands under a key. On disk it was loaded; in memory nothing is ever missing.
     pub(crate) fn peek(&self, key: &[u8]) -> Option<&Entry> {
         match self {
             Store::Memory(table) => table.inner().get(key).ready().map(|kept| &kept.entry),
-            Store::Disk(_) => None,
+            Store::Disk(table) => table.get(key).ready(),
         }
     }
 
@@ -131,6 +131,14 @@ impl Store {
                 next => Scanned::Next(next),
             },
             Store::Disk(table) => table.scan(from, each),
+        }
+    }
+
+    /// As [`Store::scan`], with all values.
+    pub(crate) fn scan_values(&self, from: u64, each: &mut dyn FnMut(&[u8], &Entry)) -> Scanned {
+        match self {
+            Store::Memory(_) => self.scan(from, each),
+            Store::Disk(table) => table.scan_values(from, each),
         }
     }
 

@@ -188,7 +188,10 @@ impl Catalog {
                 self.forget_keyspace(&name, epoch);
                 Changed::Decided
             }
-            Change::Alter { name, contract } => self.alter(&name, &contract),
+            Change::Alter { name, contract } => self.alter(&name, &contract, None),
+            Change::AlterWithout { name, contract, silent } => {
+                self.alter(&name, &contract, Some(&silent))
+            }
             Change::Recall { name } => self.recall_move(&name),
             Change::Moved { name, epoch, given_up } => {
                 self.end_move(&name, epoch, given_up);

@@ -363,6 +363,10 @@ impl Node {
             self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
             return;
         };
+        let loads = |read: &PendingRead| read.loading.is_some() && read.asker == asker;
+        if self.on_disk.contains(&id) && group.reads.values().any(loads) {
+            return; // Asked again because the disk is slow: a second load would make it slower.
+        }
         group.next_context += 1;
         let context = group.next_context;
         let index = planted.is(Mutant::ReadAtFollower).then(|| group.machine.applied());
@@ -436,6 +440,13 @@ impl Node {
         let wall = *read.wall.get_or_insert(now.wall);
         let seed = *read.seed.get_or_insert(seed);
         if let Operation::Survey { keyspace, slice } = &read.body.operation {
+            // The disk is spared a sample that nobody would go by.
+            if (slice.is_some() || self.config.sizes.is_too_large(group.machine.bytes()))
+                && let Err(ticket) = group.machine.prepare_read(&read.body.operation, seed, 0)
+            {
+                read.loading = Some(ticket);
+                return self.load(id, ticket, out);
+            }
             let (asker, keyspace, slice) = (read.asker, keyspace.clone(), slice.clone());
             group.reads.remove(&context);
             let outcome = self.survey(now, id, (&keyspace, slice.as_ref()));
@@ -449,7 +460,7 @@ impl Node {
             self.answer_read(now, id, asker, outcome, out);
             return;
         }
-        match group.machine.read(wall, seed, &read.body) {
+        match group.machine.read(wall, seed, self.level, &read.body) {
             Ok(outcome) => {
                 let read = group.reads.remove(&context).expect("just seen");
                 let outcome = group.attest(&read.body.operation, outcome);

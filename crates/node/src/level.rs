@@ -17,6 +17,8 @@
 //! | | SCAN, KEYS, DBSIZE, FLUSHDB |
 //! | 4 | scripts are replicated as effects, publish, and are checked call by call; replicas are placed by zone and |
 //! | | weight, and spread when a node joins; nodes tell each other who is there, and what they hold |
+//! | 5 | partitions with TABLE disk are split, merged and placed; long collections change hands in parts; |
+//! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -32,7 +34,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 4;
+pub const LEVEL: u16 = 5;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -90,12 +92,20 @@ pub(crate) const DROP: (u16, &str) = (1, "KEYSPACE DROP");
 pub(crate) const ALTER: (u16, &str) = (1, "KEYSPACE ALTER");
 /// So are splits and merges of their partitions.
 pub(crate) const SPLIT: (u16, &str) = (1, "KEYSPACE SPLIT");
+/// On disk, of a later one.
+pub(crate) const SPLIT_ON_DISK: (u16, &str) = (5, "KEYSPACE SPLIT with TABLE disk");
 /// From this level on nodes tell each other who is there, and how much they hold.
 pub(crate) const INTRODUCE: u16 = 4;
 /// And the catalog places replicas by zone and weight.
 pub(crate) const ZONES: (u16, &str) = (4, "NODE WEIGHT");
 /// From this level on keys are served while they are copied.
 pub(crate) const AHEAD: u16 = 3;
+/// From this level on long collections change hands in parts.
+pub(crate) const PARTS: u16 = 5;
+/// And a partition can count its own keys among copies of another's.
+pub(crate) const TALLY: u16 = 5;
+/// And another N goes by zones, weights and who is up; partitions of more than seven replicas move.
+pub(crate) const RESIZE: u16 = 5;
 /// From this level on a batch says whose scripts it has.
 pub(crate) const CALLERS: u16 = 4;
 /// And everything that is said of users.

@@ -23,7 +23,7 @@ pub(crate) use replies::weight;
 use replies::{Replies, memorable};
 pub(crate) use waiters::Waiters;
 
-use data::{Context, Db, Unready};
+use data::{Attempt, Context, Db, Unready};
 use stdx::{Bytes, Mutant, Planted, WallClock};
 use wire::resp::{Args, Reply};
 
@@ -279,11 +279,12 @@ impl Machine {
     }
 
     /// Answers a confirmed read from the state as it is. `wall` is the leader's clock: a key that is due by it
-    /// but not yet by the group's time has its expiry committed first.
+    /// but not yet by the group's time has its expiry committed first. `level` is the feature level in force.
     pub(crate) fn read(
         &mut self,
         wall: WallClock,
         seed: u64,
+        level: u16,
         body: &Body,
     ) -> Result<Outcome, NotYet> {
         if let Some(epoch) = self.stale(body) {
@@ -291,7 +292,12 @@ impl Machine {
         }
         let now_ms = self.time.max(wall).millis();
         self.prepare_read(&body.operation, seed, now_ms).map_err(NotYet::Missing)?;
-        if let Some(reply) = self.copy_ahead(&body.operation) {
+        let attempt =
+            Attempt { epoch: body.epoch, name: seed, in_parts: level >= crate::level::PARTS };
+        if let State::Keyspace(keys) = &mut self.state
+            && let Some(reply) =
+                keys.read_slice(&body.operation, attempt, self.time, self.planted)?
+        {
             return Ok(Outcome::Done(vec![reply]));
         }
         let early = self.planted.is(Mutant::ReadBeforeExpiry);
@@ -318,9 +324,8 @@ impl Machine {
                 let (count, next) = counted.ok_or(NotYet::Short)?;
                 Ok(Outcome::Done(vec![Reply::int(count), Reply::bulk(next.to_string())]))
             }
-            Operation::Give { keyspace, slice, at, bytes } => {
-                let piece = keys.give((keyspace, slice), (*at, *bytes), self.time, self.planted);
-                Ok(Outcome::Done(vec![piece]))
+            Operation::Tally { keyspace, beside, at } => {
+                keys.tally(cx, (keyspace, beside), *at).map(Outcome::Done)
             }
             Operation::Modified(names) => {
                 let modified = |key: &Bytes| Reply::int(keys.db.modified(key, now_ms));

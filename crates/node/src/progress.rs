@@ -43,11 +43,11 @@ wire_struct!(Sending { group, to, bytes, of, rate });
 pub struct Held {
     /// In all its replicas.
     pub bytes: u64,
-    /// In those over quorums that are being moved.
-    pub moving: BTreeMap<GroupId, u64>,
+    /// In each that another node may not have, or not whole.
+    pub each: BTreeMap<GroupId, u64>,
 }
 
-wire_struct!(Held { bytes, moving });
+wire_struct!(Held { bytes, each });
 
 /// `12 of 40 MiB sent to node 4, about 7 s left`, or without the node
 impl fmt::Display for Sending {
@@ -71,14 +71,22 @@ impl Node {
         log.or_else(|| self.quorum_bytes(partition.group))
     }
 
+    /// How many bytes of a partition the others who hold it have told of.
+    pub(crate) fn bytes_told(&self, partition: &Partition) -> Option<u64> {
+        let told = partition.members.iter().filter_map(|(_, node)| self.leaders.held.get(node));
+        told.filter_map(|held| held.each.get(&partition.group)).max().copied()
+    }
+
     /// What this node holds.
     pub(crate) fn held(&self) -> Held {
         let mut held = Held::default();
         for (_, partition) in self.catalog().partitions() {
             let Some(bytes) = self.bytes_of(partition) else { continue };
             held.bytes += bytes;
-            if partition.move_underway().is_some() && self.quorums.holds(partition.group) {
-                held.moving.insert(partition.group, bytes);
+            if partition.move_underway().is_some()
+                || partition.members.len() < self.cluster.nodes.len()
+            {
+                held.each.insert(partition.group, bytes);
             }
         }
         held
@@ -93,11 +101,13 @@ impl Node {
     /// What comes to this node as a new owner: the group, this node, how much is here, and how much there is.
     fn fetched(&self) -> impl Iterator<Item = (GroupId, NodeId, u64, u64)> {
         let me = self.identity.node;
-        let moves = self.catalog().moves().filter(|(_, it)| it.is_underway());
+        let moves = self
+            .catalog()
+            .moves()
+            .filter(|(of, it)| it.is_underway() && self.quorums.holds(of.group));
         let coming = moves.filter(move |(_, it)| it.from.iter().all(|(_, node)| *node != me));
         coming.filter_map(move |(partition, _)| {
-            let told = self.leaders.held.values().filter_map(|it| it.moving.get(&partition.group));
-            let (bytes, of) = (self.bytes_of(partition)?, *told.max()?);
+            let (bytes, of) = (self.bytes_of(partition)?, self.bytes_told(partition)?);
             Some((partition.group, me, bytes, of.max(bytes)))
         })
     }

@@ -118,8 +118,8 @@ pub enum Operation {
         at: u64,
         /// A piece has about so many bytes.
         bytes: usize,
-        /// What was answered first: since when changes are remembered.
-        since: u64,
+        /// What was answered first: the name under which changes are remembered.
+        copy: u64,
     },
     /// Read only: a piece of what has changed since then.
     Changes {
@@ -128,7 +128,7 @@ pub enum Operation {
         /// Which keys.
         slice: Slice,
         /// As in `Follow`.
-        since: u64,
+        copy: u64,
         /// Which piece, from 1.
         number: u64,
         /// It has about so many bytes.
@@ -170,6 +170,35 @@ pub enum Operation {
         keyspace: String,
         /// Which keys.
         slice: Slice,
+        /// Where the last step ended; 0 at first.
+        at: u64,
+    },
+    /// Read only: as `Give`, without the values. With `Discard` it is what `Forget` is, for a table on disk.
+    Names {
+        /// The keyspace.
+        keyspace: String,
+        /// Which keys.
+        slice: Slice,
+        /// Where the last step ended; 0 at first.
+        at: u64,
+        /// About so many bytes are looked at.
+        bytes: usize,
+    },
+    /// Another group serves these keys: they are forgotten here.
+    Discard {
+        /// The epoch that said so.
+        epoch: u64,
+        /// As `Names` has answered.
+        keys: Vec<Bytes>,
+        /// No others are left of their slice.
+        last: bool,
+    },
+    /// Read only: a step of DBSIZE or RANDOMKEY in a group that holds copies of keys which another serves.
+    Tally {
+        /// The keyspace.
+        keyspace: String,
+        /// These keys do not count.
+        beside: Slice,
         /// Where the last step ended; 0 at first.
         at: u64,
     },
@@ -216,9 +245,9 @@ impl Operation {
         match self {
             Operation::Batch(_) | Operation::BatchFull(_) | Operation::Modified(_) => true,
             Operation::Load(_) | Operation::Loaded | Operation::Export(_) => true,
-            Operation::Wait { .. } => true,
+            Operation::Wait { .. } | Operation::Tally { .. } => true,
             Operation::Leave { .. } | Operation::Unblock { .. } => false,
-            Operation::Survey { .. } => false,
+            Operation::Survey { .. } | Operation::Names { .. } | Operation::Discard { .. } => false,
             Operation::Give { .. } | Operation::TakeIn { .. } | Operation::Forget { .. } => false,
             Operation::Follow { .. } | Operation::Changes { .. } | Operation::Renew { .. } => false,
             Operation::Tick | Operation::Fence { .. } | Operation::Catalog(_) => false,
@@ -230,13 +259,12 @@ impl Operation {
     pub(crate) fn bytes(&self) -> usize {
         const AROUND: usize = 128;
         const EACH: usize = 16;
+        let names = |keys: &[Bytes]| keys.iter().map(|key| EACH + key.len()).sum::<usize>();
         let items = match self {
             Operation::Batch(items) => items,
             Operation::TakeIn { chunk, .. } => return AROUND + chunk.len(),
-            Operation::Renew { chunk, gone, .. } => {
-                let gone = gone.iter().map(|key| EACH + key.len()).sum::<usize>();
-                return AROUND + chunk.len() + gone;
-            }
+            Operation::Renew { chunk, gone, .. } => return AROUND + chunk.len() + names(gone),
+            Operation::Discard { keys, .. } => return AROUND + names(keys),
             _ => return AROUND,
         };
         let all = items.iter().flat_map(Item::commands);
@@ -261,9 +289,12 @@ wire_enum!(Operation, version 1 {
     32 => TakeIn { epoch, time, chunk },
     33 => Forget { epoch, keyspace, slice, at },
     34 => Survey { keyspace, slice },
-    35 => Follow { keyspace, slice, at, bytes, since },
-    36 => Changes { keyspace, slice, since, number, bytes },
+    35 => Follow { keyspace, slice, at, bytes, copy },
+    36 => Changes { keyspace, slice, copy, number, bytes },
     37 => Renew { epoch, time, chunk, gone },
+    38 => Names { keyspace, slice, at, bytes },
+    39 => Discard { epoch, keys, last },
+    40 => Tally { keyspace, beside, at },
     60 => Wait { args, over },
     61 => Leave { over },
     62 => Unblock { asker, outcome },

@@ -10,7 +10,8 @@
 //! last, and settles it at the new group. (Below feature level 3 all is copied now, and nothing ahead.)
 //!
 //! **Clearing**, from `f` on: the slice is the new group's. The leader closes both to requests routed before `f`, and
-//! has the old group forget the slice.
+//! has the old group forget the slice. On disk it asks for the names first, step by step: replicas have loaded unlike
+//! parts of the table, and would not agree where a step ends.
 //!
 //! **Nothing is lost or seen twice.** A request says by which epoch it was routed, and a closed group refuses older
 //! ones ([`CLOSED`]). So once the old group is closed, nobody writes to the slice there, and what is copied then is all
@@ -25,14 +26,15 @@
 //! at once. What an earlier leader has sent may arrive late: a group does what belongs to a stage only while it is
 //! closed since the epoch of that very stage and has not settled it, so late pieces never overwrite what was written
 //! since. Copies made ahead differ with the time at which they were made, so each attempt at them has an epoch of its
-//! own (`Change::CopyAnew`), and begins with an empty slice. What changes is known to one replica, since one index of
-//! the log, by which the copy names it: if another leads, or it was restarted, the copy begins anew, and keys that were
+//! own (`Change::CopyAnew`), and begins with an empty slice. What changes is known to one replica, under a name that
+//! it draws for the attempt: if another leads, or it was restarted, the copy begins anew, and keys that were
 //! being handed over are served again meanwhile.
 //!
 //! **To give up** is to clear the new group instead of the old one. It needs both groups as everything here does; while
 //! one has no quorum the slice waits.
 
 use crate::catalog::{CATALOG_GROUP, Change, Handover, Keyspace, Reshard};
+use crate::contract::TableKind;
 use crate::gateway::Owner;
 use crate::machine::CLOSED;
 use crate::message::GroupId;
@@ -40,6 +42,7 @@ use crate::progress::ITSELF;
 use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
 use alloc::collections::BTreeMap;
+use data::Left;
 use protocol::Effects;
 use stdx::{Bytes, Mutant, Now, WallClock};
 use wire::resp::Reply;
@@ -51,9 +54,11 @@ pub(crate) struct Progress {
     step: Step,
     /// The one request under way: answers to any other are of an earlier attempt. 0 while it has to wait (`throttle`).
     op: u64,
-    /// Copied ahead: since when the old group remembers what changes, and how many pieces of that have arrived.
-    since: u64,
+    /// Copied ahead: under which name the old group remembers what changes, and how many pieces of that have arrived.
+    copy: u64,
     pieces: u64,
+    /// How many of them since everything was copied once.
+    again: u64,
     /// So many bytes were copied ahead.
     bytes: u64,
     /// More has changed than is remembered, or nobody remembers: this attempt does not wait for its turn.
@@ -67,8 +72,6 @@ const PIECES: u64 = 1_000;
 enum Step {
     /// Begin to copy ahead: no earlier attempt counts.
     CopyAnew,
-    /// Have the new group forget what an earlier attempt has brought there, from a position on.
-    Empty(u64),
     /// As `Read`, while the old group serves the keys.
     Follow(u64),
     /// Ask the old group for what has changed since.
@@ -78,7 +81,7 @@ enum Step {
         time: WallClock,
         chunk: Bytes,
         gone: Vec<Bytes>,
-        more: bool,
+        left: u64,
     },
     CloseOld,
     CloseNew,
@@ -87,8 +90,11 @@ enum Step {
     /// Give them to the new one; then go on at a position, unless it is 0.
     Write(WallClock, Bytes, u64),
     Settle,
-    /// Have the group that is cleared forget the keys from a position on.
+    /// Have a group forget the keys from a position on: the one that is cleared, or the new one what an earlier attempt
+    /// has brought there. On disk it only names them.
     Forget(u64),
+    /// Have it forget those that it has named; then go on at a position, unless it is 0.
+    Discard(Vec<Bytes>, u64),
     Report,
 }
 
@@ -99,7 +105,22 @@ fn number(reply: Option<&Reply>) -> Option<u64> {
     }
 }
 
-/// The position, or whether there is more; the time; the keys; and what else there is.
+fn keys(replies: &[Reply]) -> Vec<Bytes> {
+    let key = |reply: &Reply| match reply {
+        Reply::Bulk(key) => Some(key.clone()),
+        _ => None,
+    };
+    replies.iter().filter_map(key).collect()
+}
+
+/// The position of the next step, and the keys that this one has named.
+fn named(reply: Option<&Reply>) -> Option<(u64, Vec<Bytes>)> {
+    let Some(Reply::Array(step)) = reply else { return None };
+    let Some(Reply::Array(names)) = step.get(1) else { return None };
+    Some((number(step.first())?, keys(names)))
+}
+
+/// The position, or what is left; the time; the keys; and what else there is.
 fn piece(reply: Option<&Reply>) -> Option<(u64, WallClock, Bytes, Option<&Reply>)> {
     let Some(Reply::Array(piece)) = reply else { return None };
     let Some(Reply::Bulk(chunk)) = piece.get(2) else { return None };
@@ -109,7 +130,7 @@ fn piece(reply: Option<&Reply>) -> Option<(u64, WallClock, Bytes, Option<&Reply>
 
 impl Progress {
     fn new(epoch: u64, step: Step) -> Progress {
-        Progress { epoch, step, op: 0, since: 0, pieces: 0, bytes: 0, hurries: false }
+        Progress { epoch, step, op: 0, copy: 0, pieces: 0, again: 0, bytes: 0, hurries: false }
     }
 
     /// So many bytes were copied ahead, of about so many; not while changes are copied after them.
@@ -128,6 +149,11 @@ impl Progress {
     /// What comes after the present step is answered so; `None` if the answer says nothing.
     fn next(&mut self, reply: Option<&Reply>, stage: Handover, hasty: bool) -> Option<Step> {
         let ahead = stage == Handover::Ahead;
+        let forget = |next| match next {
+            0 if ahead => Step::Follow(0),
+            0 => Step::Report,
+            next => Step::Forget(next),
+        };
         Some(match self.step.clone() {
             Step::CopyAnew => {
                 let Some(Reply::Int(epoch)) = reply else { return None };
@@ -135,43 +161,39 @@ impl Progress {
                 *self = Progress { hurries, ..Progress::new(epoch.unsigned_abs(), Step::CloseNew) };
                 Step::CloseNew
             }
+            Step::Write(..) | Step::Renew { .. } if reply.is_some_and(Reply::is_error) => {
+                Step::CopyAnew
+            }
             Step::CloseOld => Step::CloseNew,
             Step::CloseNew => match stage {
-                Handover::Ahead => Step::Empty(0),
                 Handover::Between { after: 0 } => Step::Read(0),
                 Handover::Between { .. } if hasty => Step::Settle,
                 Handover::Between { .. } => Step::Changes,
-                Handover::Clearing(_) => Step::Forget(0),
-            },
-            Step::Empty(_) => match number(reply) {
-                Some(next) if next > 0 => Step::Empty(next),
-                _ => Step::Follow(0),
+                Handover::Ahead | Handover::Clearing(_) => Step::Forget(0),
             },
             Step::Follow(_) => {
-                let Some((next, time, chunk, since)) = piece(reply) else {
+                let Some((next, time, chunk, copy)) = piece(reply) else {
                     self.hurries = true;
                     return Some(Step::CopyAnew);
                 };
-                self.since = number(since)?;
+                self.copy = number(copy)?;
                 self.bytes += chunk.len() as u64;
                 Step::Write(time, chunk, next)
             }
             Step::Changes => {
-                let Some((more, time, chunk, Some(Reply::Array(gone)))) = piece(reply) else {
+                let Some((left, time, chunk, Some(Reply::Array(gone)))) = piece(reply) else {
                     self.hurries = true;
                     return Some(Step::CopyAnew);
                 };
-                let key = |reply: &Reply| match reply {
-                    Reply::Bulk(key) => Some(key.clone()),
-                    _ => None,
-                };
-                let gone = gone.iter().filter_map(key).collect();
-                Step::Renew { time, chunk, gone, more: more > 0 }
+                Step::Renew { time, chunk, gone: keys(gone), left }
             }
-            Step::Renew { more, .. } => {
+            Step::Renew { left, .. } => {
                 self.pieces += 1;
-                match more {
-                    true if !ahead || self.pieces < PIECES => Step::Changes,
+                let in_parts = left == Left::Parts as u64;
+                self.again += u64::from(self.again > 0 || !in_parts);
+                let may_end = ahead && self.again >= PIECES && !in_parts;
+                match left {
+                    1.. if !may_end => Step::Changes,
                     _ if ahead => Step::Report,
                     _ => Step::Settle,
                 }
@@ -185,10 +207,12 @@ impl Progress {
             Step::Write(_, _, next) if ahead => Step::Follow(next),
             Step::Write(_, _, next) => Step::Read(next),
             Step::Settle => Step::Report,
-            Step::Forget(_) => match number(reply) {
-                Some(next) if next > 0 => Step::Forget(next),
-                _ => Step::Report,
+            Step::Forget(_) => match named(reply) {
+                Some((next, keys)) if keys.is_empty() && next > 0 => Step::Forget(next),
+                Some((next, keys)) => Step::Discard(keys, next),
+                None => forget(number(reply).unwrap_or(0)),
             },
+            Step::Discard(_, next) => forget(next),
             Step::Report => return None, // The catalog has moved.
         })
     }
@@ -270,14 +294,15 @@ impl Node {
         let way = self.catalog().get(name).and_then(|keyspace| keyspace.reshard.clone());
         let Some(progress) = self.gateway.reshards.get_mut(name) else { return };
         let Some(way) = way.filter(|way| way.epoch == progress.epoch) else { return };
-        let Reshard { epoch, slice, from, to, stage, .. } = way;
+        let Reshard { epoch, slice, from, to, stage, contract } = way;
+        let cleared = if let Handover::Clearing(group) = stage { group } else { to };
         let reads = matches!(progress.step, Step::Follow(_) | Step::Changes) && !progress.hurries;
         progress.op = 0;
         if reads && stage == Handover::Ahead && self.must_wait(now, to, (ITSELF, epoch, 0)) {
             return;
         }
         let Some(progress) = self.gateway.reshards.get_mut(name) else { return };
-        let (since, bytes) = (progress.since, self.config.chunk_bytes);
+        let (copy, bytes) = (progress.copy, self.config.chunk_bytes);
         let keyspace = String::from(name);
         let close = || Operation::Fence { name: CLOSED.into(), epoch };
         let (group, write, operation) = match &progress.step {
@@ -285,13 +310,12 @@ impl Node {
                 let change = Change::CopyAnew { name: keyspace, epoch };
                 (CATALOG_GROUP, true, Operation::Catalog(change))
             }
-            Step::Empty(at) => (to, true, Operation::Forget { epoch, keyspace, slice, at: *at }),
             Step::Follow(at) => {
-                (from, false, Operation::Follow { keyspace, slice, at: *at, bytes, since })
+                (from, false, Operation::Follow { keyspace, slice, at: *at, bytes, copy })
             }
             Step::Changes => {
                 let number = progress.pieces + 1;
-                (from, false, Operation::Changes { keyspace, slice, since, number, bytes })
+                (from, false, Operation::Changes { keyspace, slice, copy, number, bytes })
             }
             Step::Renew { time, chunk, gone, .. } => {
                 let (time, chunk, gone) = (*time, chunk.clone(), gone.clone());
@@ -305,9 +329,14 @@ impl Node {
                 (to, true, Operation::TakeIn { epoch, time, chunk })
             }
             Step::Settle => (to, true, Operation::Settle { epoch }),
+            Step::Forget(at) if contract.table == TableKind::Disk => {
+                (cleared, false, Operation::Names { keyspace, slice, at: *at, bytes })
+            }
             Step::Forget(at) => {
-                let Handover::Clearing(group) = stage else { return };
-                (group, true, Operation::Forget { epoch, keyspace, slice, at: *at })
+                (cleared, true, Operation::Forget { epoch, keyspace, slice, at: *at })
+            }
+            Step::Discard(keys, next) => {
+                (cleared, true, Operation::Discard { epoch, keys: keys.clone(), last: *next == 0 })
             }
             Step::Report => {
                 let change = Change::Resharded { name: keyspace, epoch };

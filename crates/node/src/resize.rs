@@ -11,6 +11,7 @@ use crate::gateway::Owner;
 use crate::heat::{group_keys, middle};
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
+use crate::quorum::is_leaderless;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -20,7 +21,7 @@ use stdx::Now;
 use wire::resp::Reply;
 
 /// A survey looks at so many keys: shares are right to three or four in a hundred.
-const SAMPLE: usize = 1000;
+pub(crate) const SAMPLE: usize = 1000;
 
 /// When ranges are split and merged; 0: never for this reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,6 +32,13 @@ pub struct Sizes {
     pub split_rate: u64,
     /// Merge two neighbours that have fewer bytes than this together.
     pub merge_bytes: u64,
+}
+
+impl Sizes {
+    /// Whether a partition of so many bytes is to be split.
+    pub(crate) fn is_too_large(self, bytes: u64) -> bool {
+        self.split_bytes > 0 && bytes > self.split_bytes
+    }
 }
 
 /// What a partition has answered.
@@ -181,7 +189,7 @@ impl Node {
         let keyspace = self.catalog().iter().find(of)?;
         let split =
             |at: &Option<String>| Some((keyspace.name.clone(), Cut::Split { at: at.clone()? }));
-        if sizes.split_bytes > 0 && it.bytes > sizes.split_bytes {
+        if sizes.is_too_large(it.bytes) {
             return split(&it.middle);
         }
         if sizes.split_rate > 0 && it.rate > sizes.split_rate {
@@ -197,7 +205,10 @@ impl Node {
     }
 }
 
-/// Whether a keyspace was declared to be cut into ranges.
+/// Whether a keyspace was declared to be cut into ranges, and may be cut now.
 fn is_resized(keyspace: &Keyspace) -> bool {
-    keyspace.active && keyspace.contract.partition_by == PartitionBy::Range
+    keyspace.active
+        && keyspace.reshard.is_none()
+        && !is_leaderless(keyspace.contract.replication)
+        && keyspace.contract.partition_by == PartitionBy::Range
 }

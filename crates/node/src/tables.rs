@@ -51,9 +51,9 @@ impl Item {
 
 impl Machine {
     /// What `operation` could look at. Each command has a seed of its own.
-    fn needs(&self, operation: &Operation, seed: u64) -> Needs {
+    fn needs(&mut self, operation: &Operation, seed: u64) -> Needs {
         let mut needs = Needs::default();
-        let Some(keys) = self.keys() else { return needs };
+        let Some(keys) = self.keys_mut() else { return needs };
         let next = |seed: u64| Prng::new(seed).next_u64();
         match operation {
             Operation::Batch(_) | Operation::BatchFull(_) => {
@@ -71,9 +71,12 @@ impl Machine {
             Operation::Wait { args, .. } => keys.db.needs(args, seed, &mut needs),
             Operation::Modified(names) => needs.keys.extend(names.iter().cloned()),
             Operation::CountPrefix { cursor, .. } => {
-                let count = crate::machine::COUNT_STEP;
-                needs.stretches.push(Stretch { from: *cursor, count });
+                needs.stretches.push(Stretch::outlines(*cursor, crate::machine::COUNT_STEP));
             }
+            Operation::Survey { .. } => {
+                needs.stretches.push(Stretch::outlines(0, crate::resize::SAMPLE));
+            }
+            _ if keys.db.table_id().is_some() => keys.needs_of_slice(operation, &mut needs),
             _ => {}
         }
         needs

@@ -43,6 +43,7 @@ mod reshard;
 mod rounds;
 mod scripts;
 mod seals;
+mod slices;
 mod slow;
 mod steps;
 mod tokens;

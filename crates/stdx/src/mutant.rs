@@ -273,6 +273,10 @@ pub enum Mutant {
     LoseBorder,
     /// node: a group takes in keys that it serves already.
     TakeLate,
+    /// data: a slice on disk ends where the stretch does that was loaded.
+    SliceEndsWithLoad,
+    /// data: changed keys that do not fit into their piece are forgotten.
+    ForgetChosen,
     /// node: keys are handed over while their old group still serves them.
     HandOverOpen,
     /// node: keys change hands once their first piece has.

@@ -61,6 +61,7 @@ impl Language for Words {
             give_up: Duration::from_secs(5),
             spare_log: 1 << 20,
             chunk_bytes: 1 << 20,
+            fetch_rate: 0,
             planted: Planted::NONE,
         }
     }

@@ -67,8 +67,13 @@ impl Catalog {
     }
 
     /// Changes what may change of a contract: how reads are confirmed, where leaders live, and how many replicas there
-    /// are, which move at once.
-    pub(super) fn alter(&mut self, name: &str, wanted: &Contract) -> Changed {
+    /// are, which move at once. Before level 5 nobody says who is `silent`.
+    pub(super) fn alter(
+        &mut self,
+        name: &str,
+        wanted: &Contract,
+        silent: Option<&[NodeId]>,
+    ) -> Changed {
         let current = match self.at_rest(name) {
             Ok(keyspace) => keyspace.contract.clone(),
             Err(why) => return Changed::Refused(why),
@@ -86,27 +91,32 @@ impl Catalog {
             let there = self.nodes.len();
             return Changed::Refused(format!("N={n}: the cluster has {there} nodes"));
         }
+        let keyspace = &self.keyspaces[name];
+        let planned = match silent {
+            _ if n == before => Some(Vec::new()),
+            Some(silent) => self.resized(keyspace, wanted, &|node| !silent.contains(&node)),
+            None => Some(self.spread(keyspace, n.into())),
+        };
+        let Some(planned) = planned else {
+            return Changed::Refused(format!(
+                "N={n}: too few nodes are up to take replicas of keyspace {name}"
+            ));
+        };
         self.epoch += 1;
         let keyspace = self.keyspaces.get_mut(name).expect("at rest");
         keyspace.epoch = self.epoch;
         keyspace.contract = Contract { reads, zone, ..current };
-        if n != before {
-            self.resize(name, usize::from(n));
-        }
+        planned.iter().for_each(|(partition, to)| self.begin_move(partition, to));
         Changed::Decided
     }
 
-    /// Moves each partition to so many nodes: as few as can be, evenly.
-    fn resize(&mut self, name: &str, replicas: usize) {
-        let keyspace = self.get(name).expect("at rest");
+    /// Where partitions go to be on so many nodes, as older nodes plan it: whoever is up, wherever leaders live.
+    fn spread(&self, keyspace: &Keyspace, replicas: usize) -> Vec<(String, Vec<NodeId>)> {
         let on = |partition: &super::Partition| -> Vec<NodeId> {
             partition.members.iter().map(|(_, node)| *node).collect()
         };
         let spread = Spread { replicas: keyspace.partitions.iter().map(on).collect() };
-        let hosts = self.raft_hosts();
-        let names: Vec<String> = keyspace.partitions.iter().map(|it| it.name.clone()).collect();
-        for it in spread.plan(&hosts, replicas).moves {
-            self.begin_move(&names[it.partition], &it.to);
-        }
+        let moves = spread.plan(&self.raft_hosts(), replicas).moves.into_iter();
+        moves.map(|it| (keyspace.partitions[it.partition].name.clone(), it.to)).collect()
     }
 }

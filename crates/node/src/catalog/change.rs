@@ -102,6 +102,15 @@ pub enum Change {
         /// As the one it has, but for what may change.
         contract: Contract,
     },
+    /// As `Alter`, by somebody who knows which nodes are down.
+    AlterWithout {
+        /// Its name.
+        name: String,
+        /// As the one it has, but for what may change.
+        contract: Contract,
+        /// They get no replica, and are the first to lose one.
+        silent: Vec<NodeId>,
+    },
     /// Keys of it shall change hands.
     Cut {
         /// Its name.
@@ -164,6 +173,7 @@ wire_enum!(Change, version 1 {
     43 => Cut { name, cut },
     44 => Resharded { name, epoch },
     45 => CopyAnew { name, epoch },
+    46 => AlterWithout { name, contract, silent },
     50 => Nodes(change),
     60 => Users { users },
     70 => Settings { settings },

@@ -198,7 +198,9 @@ impl Catalog {
         if let Some(underway) = partition.move_underway() {
             return Err(format!("keyspace {name} is being moved already: {underway}"));
         }
-        if !(1..=MAX_REPLICAS).contains(&wanted.len()) {
+        // Over quorums there may be more owners.
+        let as_many = wanted.len() == partition.members.len() && self.level >= crate::level::RESIZE;
+        if !(1..=MAX_REPLICAS).contains(&wanted.len()) && !as_many {
             return Err(format!("{} nodes: expected 1 to {MAX_REPLICAS}", wanted.len()));
         }
         for (nth, node) in wanted.iter().enumerate() {

@@ -224,6 +224,32 @@ impl Catalog {
         })
     }
 
+    /// Where the partitions of a keyspace go to have as many replicas as `wanted` says; `None` if too few nodes are able.
+    /// Those that stay are chosen as new ones are, among the nodes that have one.
+    pub(super) fn resized(
+        &self,
+        keyspace: &Keyspace,
+        wanted: &Contract,
+        able: Able<'_>,
+    ) -> Option<Vec<(String, Vec<NodeId>)>> {
+        let count = usize::from(wanted.replication.replicas());
+        let (mut loads, mut planned) = (self.loads(able), Vec::new());
+        for partition in keyspace.partitions.iter().filter(|it| it.members.len() != count) {
+            let (from, mut to) = (nodes(partition), Vec::new());
+            from.iter().for_each(|node| _ = loads.entry(*node).and_modify(|it| it.replicas -= 1));
+            let have: Loads = from.iter().filter_map(|it| Some((*it, *loads.get(it)?))).collect();
+            while to.len() < count {
+                let next = self.register.roomiest(&have, &to, wanted);
+                let next = next.or_else(|| from.iter().copied().find(|node| !to.contains(node)));
+                let next = next.or_else(|| self.register.roomiest(&loads, &to, wanted))?;
+                loads.entry(next).and_modify(|load| load.replicas += 1);
+                to.push(next);
+            }
+            planned.push((partition.name.clone(), to));
+        }
+        Some(planned)
+    }
+
     /// How many replicas of each keyspace a node has.
     fn held(&self) -> BTreeMap<(&String, NodeId), i64> {
         let mut held = BTreeMap::new();

@@ -8,6 +8,7 @@ use super::keyspace::partition_name;
 use super::{Catalog, Changed, Keyspace, Partition, numbered};
 use crate::contract::{Contract, TableKind};
 use crate::message::GroupId;
+use crate::proposal::Operation;
 use crate::quorum::is_leaderless;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -115,6 +116,12 @@ pub(crate) struct Stray {
 }
 
 impl Stray {
+    /// How a group is asked to count its own keys from a position on, if it is the one that has these.
+    pub(crate) fn tally(&self, group: GroupId, at: u64) -> Option<Operation> {
+        let (keyspace, beside) = (self.keyspace.clone(), self.slice.clone());
+        (group == self.group).then_some(Operation::Tally { keyspace, beside, at })
+    }
+
     /// Whether a key that was found in a group is one of them.
     pub(crate) fn has(&self, group: GroupId, key: &[u8]) -> bool {
         group == self.group && self.slice.holds(own(&self.keyspace, key))
@@ -247,7 +254,8 @@ impl Catalog {
         if is_leaderless(keyspace.contract.replication) {
             return Err(format!("keyspace {name} is over quorums: it cannot be split yet"));
         }
-        if keyspace.contract.table == TableKind::Disk {
+        if keyspace.contract.table == TableKind::Disk && self.level < crate::level::SPLIT_ON_DISK.0
+        {
             return Err(format!("keyspace {name} has its TABLE on disk: it cannot be split yet"));
         }
         if self.is_sealed(name) {

@@ -1,6 +1,7 @@
 //! What of a contract may change while the keyspace lives.
 
 use super::parse::clauses;
+use super::served::{MOST_REPLICAS, built};
 use super::valid::refusal;
 use super::{Clause, Code, Contract, ContractError, parse};
 
@@ -14,6 +15,11 @@ pub fn alter<W: AsRef<[u8]>>(
     words: &[W],
     members: u16,
 ) -> Result<Contract, ContractError> {
+    if crate::quorum::is_leaderless(contract.replication) {
+        let message = "the contract of a keyspace over quorums cannot change yet".into();
+        let (code, nearest) = (Code::NotBuilt, Some(contract.to_string()));
+        return Err(ContractError { code, clause: Clause::Replication, message, nearest });
+    }
     let wanted = parse(words, members)?;
     let mut altered = contract.clone();
     for clause in clauses(words) {
@@ -33,5 +39,11 @@ pub fn alter<W: AsRef<[u8]>>(
             }
         }
     }
-    altered.violation().map_or(Ok(altered), |violation| Err(refusal(violation)))
+    if let Some(violation) = altered.violation() {
+        return Err(refusal(violation));
+    }
+    if altered.replication.replicas() > MOST_REPLICAS.max(contract.replication.replicas()) {
+        built(&altered, members)?;
+    }
+    Ok(altered)
 }

@@ -59,7 +59,7 @@ impl Node {
         }
     }
 
-    /// ALTER name clause ...
+    /// ALTER name clause ... [DRYRUN]
     pub(super) fn alter_keyspace(
         &mut self,
         now: Now,
@@ -74,11 +74,24 @@ impl Node {
         let Some(keyspace) = self.catalog().get(&name) else {
             return Err(Reply::err(format!("ERR no such keyspace: {name}")));
         };
-        let words: Vec<&[u8]> = args.iter().skip(3).collect();
+        let preview = args.is(args.len() - 1, "dryrun");
+        let words: Vec<&[u8]> =
+            args.iter().take(args.len() - usize::from(preview)).skip(3).collect();
         let contract = contract::alter(&keyspace.contract, &words, self.holders())
             .map_err(|error| Reply::err(format!("ERR {error}")))?;
-        let change = Change::Alter { name, contract };
-        self.foresee(now, change.clone())?;
+        let change = if self.level >= crate::level::RESIZE {
+            let others =
+                self.catalog().nodes().iter().copied().filter(|it| *it != self.identity.node);
+            let silent = others.filter(|node| !self.answers(now, *node)).collect();
+            Change::AlterWithout { name, contract, silent }
+        } else {
+            Change::Alter { name, contract }
+        };
+        let planned = self.foresee(now, change.clone())?;
+        if preview {
+            self.show_planned(id, &planned);
+            return Ok(());
+        }
         self.wait(now, id, What::Relay { write: true }, vec![args]);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
         self.send_parts(now, id, true, parts, out);

@@ -108,8 +108,10 @@ impl Node {
         let less = match hosts.split_last().filter(|(_, rest)| rest.len() >= each) {
             Some((last, rest)) => {
                 let held = spread.loads().get(&last.node).copied().unwrap_or(0);
-                let (moved, node) = (spread.plan(rest, each).copies(), last.node);
-                format!("would move {moved} of {replicas} replicas; node {node} holds {held}")
+                let (even, node) = (spread.plan(rest, each).copies(), last.node);
+                format!(
+                    "would move the {held} of {replicas} replicas that node {node} holds; {even} to be even again"
+                )
             }
             None => format!("would leave too few for {each} replicas"),
         };

@@ -90,6 +90,18 @@ impl Node {
         match outcome {
             // Not an answer to what was asked: only the deadline can say more.
             Outcome::Done(replies) if !busy.fits(replies.len()) => return,
+            // Of the parts of a command only a tally has three.
+            Outcome::Done(step)
+                if step.len() == 3 && matches!(busy.what, What::Spread(_, Some(_))) =>
+            {
+                if !self.tally_on(now, (id, part), &step) {
+                    return self.rerouted(now, id, part, epoch, out);
+                }
+                if self.conn(id).busy.as_ref().is_some_and(Busy::is_answered) {
+                    self.complete(now, id, out);
+                }
+                return;
+            }
             Outcome::Done(replies) => busy.parts[part].replies = replies,
             Outcome::Stale(newer) => {
                 self.rerouted(now, id, part, newer.max(epoch), out);
@@ -98,7 +110,7 @@ impl Node {
             // Our own number came back as forgotten although we still wait: only the deadline can say more.
             Outcome::Forgotten | Outcome::NotLeader(_) | Outcome::Waits => return,
         }
-        if busy.parts.iter().all(|part| part.op.is_none()) {
+        if busy.is_answered() {
             self.complete(now, id, out);
         }
     }
@@ -131,7 +143,7 @@ impl Node {
         // Of several parts this one did nothing: say so for its keys, the others stand.
         let count = busy.parts[part].keys.len().max(1);
         busy.parts[part].replies = vec![changed(); count];
-        if busy.parts.iter().all(|part| part.op.is_none()) {
+        if busy.is_answered() {
             self.complete(now, id, out);
         }
     }
@@ -367,6 +379,10 @@ impl Node {
 }
 
 impl Busy {
+    fn is_answered(&self) -> bool {
+        self.parts.iter().all(|part| part.op.is_none())
+    }
+
     fn writes(&self) -> bool {
         let writes = |args: &Args| {
             data::lookup(args.name()).is_some_and(|spec| matches!(spec.run, Run::Write(_)))

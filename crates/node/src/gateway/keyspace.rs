@@ -91,7 +91,7 @@ impl Node {
         let explains = args.is(1, "explain") && matches!(args.len(), 3 | 4);
         if !lists && !shows && !explains {
             return Err(Reply::err(format!(
-                "ERR usage: {} CREATE name [clause ...] | ALTER name clause ... | DROP name | \
+                "ERR usage: {} CREATE name [clause ...] | ALTER name clause ... [DRYRUN] | DROP name | \
                  MOVE name TO node[,node ...] [DRYRUN] | MOVE name CANCEL | SPLIT name AT key | MERGE name AT key | \
                  PLACE name prefix=partition | TOP | LIST | SHOW name | \
                  EXPLAIN name [node,node|node ...]",

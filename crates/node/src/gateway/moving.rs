@@ -26,8 +26,7 @@ impl Node {
         if matches!(change, Change::Move { .. }) {
             let planned = self.foresee(now, change.clone())?;
             if preview {
-                let rows = planned.iter().map(|it| self.planned_row(it)).collect();
-                self.conn(id).reply(&Reply::Array(rows));
+                self.show_planned(id, &planned);
                 return Ok(());
             }
         }
@@ -35,6 +34,12 @@ impl Node {
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
+    }
+
+    /// The answer to DRYRUN.
+    pub(super) fn show_planned(&mut self, id: ConnId, planned: &[Planned]) {
+        let rows = planned.iter().map(|it| self.planned_row(it)).collect();
+        self.conn(id).reply(&Reply::Array(rows));
     }
 
     /// The moves that a change of the catalog would begin, if enough nodes answer for it.

@@ -166,10 +166,10 @@ impl Node {
         Reply::Map(rows.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
     }
 
-    /// How many bytes of a partition are here; none if it has no replica here.
+    /// How many bytes a partition has: here, or as those who hold it have told.
     fn held_of(&self, name: &str) -> Option<u64> {
         let (_, partition) = self.catalog().partitions().find(|(_, it)| it.name == name)?;
-        self.bytes_of(partition)
+        self.bytes_of(partition).or_else(|| self.bytes_told(partition))
     }
 
     /// Who wants to join, if it can.

@@ -6,10 +6,12 @@ use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Operation, Outcome, Session};
 use crate::state::{Node, Timer};
 use protocol::Effects;
-use stdx::{Duration, Mutant, NodeId, Now};
+use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// A request without an answer is sent again after this long: a lost message costs no more than an election.
 const RETRY: Duration = Duration::from_millis(300);
+/// What lets others go first waits so long.
+const SOON: Duration = Duration::from_micros(100);
 /// One that waits for an element is asked about after this long, in case the answer was lost.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
@@ -34,8 +36,31 @@ impl Node {
         &mut self,
         now: Now,
         group: GroupId,
-        (owner, write, operation): (Owner, bool, Operation),
+        asked: (Owner, bool, Operation),
         out: &mut Effects<Node>,
+    ) -> u64 {
+        let number = self.enter(now.mono + RETRY, group, asked);
+        self.submit(now, number, out);
+        number
+    }
+
+    /// As [`Node::request`], but it is sent in a later step: a long chain of reads that are each answered at once would
+    /// hold up everything else.
+    pub(crate) fn request_soon(
+        &mut self,
+        now: Now,
+        group: GroupId,
+        asked: (Owner, bool, Operation),
+    ) -> u64 {
+        self.enter(now.mono + SOON, group, asked)
+    }
+
+    /// Gives a request its number. If it was not sent by `due`, it is then.
+    fn enter(
+        &mut self,
+        due: Instant,
+        group: GroupId,
+        (owner, write, operation): (Owner, bool, Operation),
     ) -> u64 {
         self.gateway.next += 1;
         let number = self.gateway.next;
@@ -53,10 +78,9 @@ impl Node {
             self.gateway.writes.insert((group, number));
             author.into_iter().for_each(|id| self.sign(id, group, number));
         }
-        if self.timers.get(Timer::Retry).is_none_or(|at| at > now.mono + RETRY) {
-            self.timers.set(Timer::Retry, Some(now.mono + RETRY));
+        if self.timers.get(Timer::Retry).is_none_or(|at| at > due) {
+            self.timers.set(Timer::Retry, Some(due));
         }
-        self.submit(now, number, out);
         number
     }
 
@@ -205,7 +229,7 @@ impl Node {
             if self.config.planted.is(Mutant::RetryAstray) {
                 self.go_astray(number);
             }
-            if let Some(op) = self.gateway.ops.get(&number)
+            if let Some(op) = self.gateway.ops.get(&number).filter(|op| op.tried.is_some())
                 && !self.follows(op.group)
             {
                 self.hints.remove(&op.group); // Silence: try another member.
@@ -214,7 +238,8 @@ impl Node {
         }
         let next = self.gateway.ops.values().map(Op::patience).min();
         let next = next.map(|patience| now.mono + patience / 2);
-        self.timers.set(Timer::Retry, next);
+        let soon = self.timers.get(Timer::Retry).filter(|at| *at == now.mono + SOON);
+        self.timers.set(Timer::Retry, soon.or(next));
     }
 
     /// The planted bug: what was sent once goes to the keyspace's next partition now.

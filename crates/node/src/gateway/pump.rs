@@ -223,20 +223,7 @@ impl Node {
                 Ok(())
             }
             Route::Many(groups, merge) => {
-                let served = groups.first().and_then(|(it, _)| self.catalog().served_by(*it));
-                let stray = served.and_then(|(keyspace, _)| keyspace.stray()).map(Box::new);
-                self.wait(now, id, What::Spread(merge, stray), vec![args.clone()]);
-                let write = matches!(spec.run, Run::Write(_));
-                let keys = groups.iter().flat_map(|(group, at)| at.iter().map(|at| (*group, *at)));
-                self.track(id, keys.map(|(group, at)| (group, &args, args.get(at))));
-                let parts: Vec<(GroupId, Vec<usize>, Operation)> = groups
-                    .into_iter()
-                    .map(|(group, keys)| {
-                        let share = merge.share(&args, &keys);
-                        (group, keys, share)
-                    })
-                    .collect();
-                self.send_parts(now, id, write, parts, out);
+                self.spread(now, id, (spec, args), (groups, merge), out);
                 Ok(())
             }
             Route::One(group) if data::may_wait(spec, &args) && !self.quorums.holds(group) => {

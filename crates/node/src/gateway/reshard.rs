@@ -4,6 +4,7 @@ use super::What;
 use super::keyspace::text;
 use crate::api::ConnId;
 use crate::catalog::{CATALOG_GROUP, Change, Cut};
+use crate::contract::TableKind;
 use crate::heat::Traffic;
 use crate::proposal::Operation;
 use crate::state::Node;
@@ -57,10 +58,14 @@ impl Node {
         let preview = args.is(last, "dryrun");
         let words = if preview { last } else { args.len() };
         let cut = parse(&args, words).ok_or_else(|| Reply::err(USAGE))?;
-        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::SPLIT)), out)? else {
+        let name = text(args.get(2));
+        let level = match self.catalog().get(&name).map(|it| it.contract.table) {
+            Some(TableKind::Disk) => crate::level::SPLIT_ON_DISK,
+            _ => crate::level::SPLIT,
+        };
+        let Some(args) = self.when_fresh(now, id, (args, Some(level)), out)? else {
             return Ok(());
         };
-        let name = text(args.get(2));
         let change = Change::Cut { name: name.clone(), cut: cut.clone() };
         self.foresee(now, change.clone())?;
         if preview {

@@ -81,9 +81,10 @@ pub(crate) fn locate(catalog: &Catalog, selected: &str, key: &[u8]) -> Result<Ro
 }
 
 /// Where a command goes that names no key: to every partition of its keyspace.
-fn everywhere(keyspace: &Keyspace, spec: &Spec) -> Result<Route, Reply> {
-    // From answers that name their keys, those that stray are taken out (`spread`).
-    let sifted = matches!(spec.name, "scan" | "keys") && keyspace.stray().is_some();
+fn everywhere(level: u16, keyspace: &Keyspace, spec: &Spec) -> Result<Route, Reply> {
+    // Keys that stray are taken out of answers that name them, and are not counted (`spread`).
+    let tallied = matches!(spec.name, "dbsize" | "randomkey") && level >= crate::level::TALLY;
+    let sifted = (tallied || matches!(spec.name, "scan" | "keys")) && keyspace.stray().is_some();
     let partitions = keyspace.distinct().or(sifted.then_some(&keyspace.partitions));
     let Some(partitions) = partitions else { return Ok(Route::Soon) };
     share_out(partitions.iter().map(|it| it.group).collect(), spec)
@@ -140,7 +141,7 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
             return missing(selected);
         };
         serves(catalog, keyspace)?;
-        return everywhere(keyspace, spec);
+        return everywhere(catalog.level(), keyspace, spec);
     };
     let Some(second) = positions.next() else {
         return locate(catalog, selected, args.get(first)); // Most commands name one key.

@@ -4,13 +4,20 @@
 //! that order and says nothing of partitions, so it means the same on every node and whatever is split, joined or moved
 //! meanwhile. Each partition answers the keys of its next few positions; what lies behind the nearest end of these is
 //! left for the next step ([`scanned`]).
+//!
+//! **DBSIZE** and **RANDOMKEY** cost nothing, except in a partition that holds copies of another's keys while they
+//! change hands: that one is walked through, step by step ([`Node::tally_on`]).
 
-use super::Part;
 use super::finish::batch;
+use super::{Owner, Part, What};
+use crate::api::ConnId;
 use crate::catalog::Stray;
 use crate::message::GroupId;
 use crate::proposal::Operation;
-use stdx::{Mutant, Planted, Prng};
+use crate::state::Node;
+use data::{Run, Spec};
+use protocol::Effects;
+use stdx::{Mutant, Now, Planted, Prng};
 use wire::resp::{Args, Reply};
 
 /// Where a key is in the order in which its keyspace is scanned.
@@ -82,7 +89,9 @@ impl Merge {
         }
         match self {
             Merge::AllOk => Reply::ok(),
-            Merge::Sum => Reply::Int(replies.map(number).sum()),
+            Merge::Sum => {
+                Reply::Int(parts.iter().filter_map(|it| it.replies.first()).map(number).sum())
+            }
             Merge::Place => {
                 let values = parts.iter().flat_map(|part| {
                     part.keys.iter().copied().zip(part.replies.first().map_or(&[][..], list))
@@ -95,6 +104,64 @@ impl Merge {
             Merge::Draw => drawn(parts, rng),
             Merge::Scan => scanned(parts, order, planted),
         }
+    }
+}
+
+impl Node {
+    /// The keys that stray in the keyspace of a group, as far as is known here.
+    fn stray_near(&self, group: GroupId) -> Option<Box<Stray>> {
+        self.catalog().served_by(group)?.0.stray().map(Box::new)
+    }
+
+    /// Asks each group for its share of a command.
+    pub(super) fn spread(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        (spec, args): (&Spec, Args),
+        (groups, merge): (Shares, Merge),
+        out: &mut Effects<Node>,
+    ) {
+        let stray = groups.first().and_then(|(group, _)| self.stray_near(*group));
+        self.wait(now, id, What::Spread(merge, stray.clone()), vec![args.clone()]);
+        let keys = groups.iter().flat_map(|(group, at)| at.iter().map(|at| (*group, *at)));
+        self.track(id, keys.map(|(group, at)| (group, &args, args.get(at))));
+        let part = |(group, keys): (GroupId, Vec<usize>)| {
+            let counts = keys.is_empty() && matches!(merge, Merge::Sum | Merge::Draw);
+            let tally = stray.as_ref().filter(|_| counts).and_then(|it| it.tally(group, 0));
+            let share = tally.unwrap_or_else(|| merge.share(&args, &keys));
+            (group, keys, share)
+        };
+        let parts = groups.into_iter().map(part).collect();
+        self.send_parts(now, id, matches!(spec.run, Run::Write(_)), parts, out);
+    }
+
+    /// A step of a tally is answered: it is added to its part, and the next one is asked for. False if keys have changed
+    /// hands since the other parts were asked.
+    pub(super) fn tally_on(
+        &mut self,
+        now: Now,
+        (id, nth): (ConnId, usize),
+        step: &[Reply],
+    ) -> bool {
+        let mut busy = self.conn(id).busy.take().expect("it waits for this");
+        let part = &mut busy.parts[nth];
+        let (more, before) = (number(&step[0]), part.replies.first().map_or(0, number));
+        let all = before.saturating_add(more);
+        let is_drawn = self.rng.below(all.unsigned_abs().max(1)) < more.unsigned_abs();
+        let drawn = if is_drawn { Some(step[1].clone()) } else { part.replies.pop() };
+        part.replies = vec![Reply::Int(all), drawn.unwrap_or(Reply::Null)];
+        let stray = self.stray_near(part.group);
+        let same = matches!(&busy.what, What::Spread(_, then) if *then == stray);
+        if let Reply::Bulk(next) = &step[2]
+            && let Some(next @ 1..) = cursor(next).filter(|_| same)
+            && let Some(tally) = stray.and_then(|it| it.tally(part.group, next))
+        {
+            part.op =
+                Some(self.request_soon(now, part.group, (Owner::Conn(id, nth), false, tally)));
+        }
+        self.conn(id).busy = Some(busy);
+        same
     }
 }
 

@@ -1,25 +1,64 @@
 //! Keys that go from one group to another: what either state does with them (`crate::reshard`).
 
-use super::{CLOSED, Keys, Machine};
+use super::{CLOSED, Keys, NotYet};
 use crate::catalog::own;
 use crate::proposal::Operation;
+use data::{Attempt, Context, Db};
 use placement::Slice;
 use stdx::{Bytes, Mutant, Planted, WallClock};
+use storage::Needs;
 use wire::resp::Reply;
+
+/// So much is loaded from disk for a step of counting.
+const TALLY_BYTES: usize = 4 << 20;
 
 fn refused(text: &str) -> Reply {
     Reply::err(format!("ERR {text}"))
 }
 
-impl Machine {
-    /// What is read of keys that are copied while they are served; `None` if the operation is another.
-    pub(super) fn copy_ahead(&mut self, operation: &Operation) -> Option<Reply> {
-        let (index, time, planted) = (self.applied, self.time, self.planted);
-        self.keys_mut()?.copy_ahead(index, operation, time, planted)
-    }
+/// As text: an integer reply has a sign.
+fn digits(number: u64) -> Reply {
+    Reply::bulk(number.to_string())
+}
+
+fn names(keys: Vec<Bytes>) -> Reply {
+    Reply::Array(keys.into_iter().map(Reply::Bulk).collect())
 }
 
 impl Keys {
+    /// Adds what a table on disk has to load for an operation on a slice.
+    pub(crate) fn needs_of_slice(&mut self, operation: &Operation, into: &mut Needs) {
+        // Of a damaged chunk nothing is taken in behind the damage.
+        let keys_of = |chunk| {
+            let parts = data::entries(chunk).into_iter().flatten().map_while(Result::ok);
+            parts.filter(|part| !part.goes_on).map(|part| part.key)
+        };
+        match operation {
+            Operation::Give { at, bytes, .. }
+            | Operation::Follow { at, bytes, .. }
+            | Operation::Names { at, bytes, .. } => {
+                into.stretches.push(Db::stretch_of_step(*at, *bytes));
+            }
+            Operation::Tally { at, .. } => {
+                into.stretches.push(Db::stretch_of_step(*at, TALLY_BYTES));
+            }
+            Operation::TakeIn { chunk, .. } => into.keys.extend(keys_of(chunk)),
+            Operation::Renew { chunk, gone, .. } => {
+                into.keys.extend(keys_of(chunk).chain(gone.iter().cloned()));
+            }
+            Operation::Discard { keys, .. } => into.keys.extend_from_slice(keys),
+            _ => into.keys.extend_from_slice(self.chosen(operation).unwrap_or_default()),
+        }
+    }
+
+    /// The keys that a piece of changes is made of; `None` if nobody remembers, or the operation is another.
+    fn chosen(&mut self, operation: &Operation) -> Option<&[Bytes]> {
+        let Operation::Changes { keyspace, slice, copy, number, bytes } = operation else {
+            return None;
+        };
+        self.db.choose_changed((*copy, *number), *bytes, &|key| slice.holds(own(keyspace, key)))
+    }
+
     /// What is said of moves and of slices; `None` if the operation is another.
     pub(super) fn change_hands(
         &mut self,
@@ -50,6 +89,11 @@ impl Keys {
             Operation::Forget { epoch, keyspace, slice, at } => {
                 self.forget(*epoch, (keyspace, slice), *at)
             }
+            Operation::Discard { epoch, .. } if !self.is_at(*epoch) => Reply::int(0),
+            Operation::Discard { keys, last, .. } => {
+                self.db.discard(keys, *last);
+                Reply::int(1)
+            }
             _ => return None,
         })
     }
@@ -59,60 +103,63 @@ impl Keys {
         self.fences.by_name.get(CLOSED) == Some(&epoch) && self.moved < epoch
     }
 
-    /// The position of the next piece, 0 at the end; the group's time; the keys from this position on.
-    pub(super) fn give(
-        &self,
-        (keyspace, slice): (&str, &Slice),
-        (at, bytes): (u64, usize),
+    /// What is read of a slice; `None` if the operation is another. A piece is the position of the next one (0 at the
+    /// end) or what is left, the group's time, and the keys; then the name of the attempt, or the keys that are gone.
+    pub(super) fn read_slice(
+        &mut self,
+        operation: &Operation,
+        attempt: Attempt,
         time: WallClock,
         planted: Planted,
-    ) -> Reply {
-        let border = |key: &[u8]| {
-            planted.is(Mutant::LoseBorder)
-                && matches!(slice, Slice::Range { from, .. } if own(keyspace, key) == &from[..])
+    ) -> Result<Option<Reply>, NotYet> {
+        let forgotten = || Ok(Some(refused("nobody remembers what has changed")));
+        let given = |keyspace, slice: &Slice, key: &[u8]| {
+            let key = own(keyspace, key);
+            let border = matches!(slice, Slice::Range { from, .. } if key == &from[..]);
+            slice.holds(key) && !(border && planted.is(Mutant::LoseBorder))
         };
-        let wanted = |key: &[u8]| slice.holds(own(keyspace, key)) && !border(key);
-        let Some((chunk, next)) = self.db.slice(at, bytes, &wanted) else {
-            return refused("not all keys are in memory");
+        let piece = match operation {
+            Operation::Give { keyspace, slice, at, bytes } => {
+                let piece = self.db.slice(*at, *bytes, &|key| given(keyspace, slice, key));
+                let (chunk, next) = piece.ok_or(NotYet::Short)?;
+                vec![digits(next), digits(time.0), Reply::Bulk(chunk.into())]
+            }
+            Operation::Follow { keyspace, slice, at, bytes, copy } => {
+                let copy = if *at == 0 { self.db.follow(attempt) } else { Some(*copy) };
+                let Some(copy) = copy.filter(|it| self.db.follows(*it)) else { return forgotten() };
+                let piece = self.db.slice_ahead(*at, *bytes, &|key| given(keyspace, slice, key));
+                let (chunk, next) = piece.ok_or(NotYet::Short)?;
+                vec![digits(next), digits(time.0), Reply::Bulk(chunk.into()), digits(copy)]
+            }
+            Operation::Changes { bytes, .. } => {
+                let Some(_) = self.chosen(operation) else { return forgotten() };
+                let it = self.db.changed(*bytes).expect("its keys were just chosen");
+                vec![digits(it.left as u64), digits(time.0), Reply::Bulk(it.chunk), names(it.gone)]
+            }
+            Operation::Names { keyspace, slice, at, bytes } => {
+                let wanted = |key: &[u8]| slice.holds(own(keyspace, key));
+                let (keys, next) = self.db.names(*at, *bytes, &wanted).ok_or(NotYet::Short)?;
+                vec![digits(next), names(keys)]
+            }
+            _ => return Ok(None),
         };
-        let position = Reply::bulk(next.to_string());
-        let time = Reply::bulk(time.0.to_string());
-        Reply::Array(vec![position, time, Reply::Bulk(chunk.into())])
+        Ok(Some(Reply::Array(piece)))
     }
 
-    /// Answers are as those to `Give`, and the index since which changes are remembered; or what is gone.
-    fn copy_ahead(
-        &mut self,
-        index: u64,
-        operation: &Operation,
-        time: WallClock,
-        planted: Planted,
-    ) -> Option<Reply> {
-        Some(match operation {
-            Operation::Follow { keyspace, slice, at, bytes, since } => {
-                if *at == 0 {
-                    self.db.follow(index);
-                } else if !self.db.follows(*since) {
-                    return Some(refused("nobody remembers what has changed"));
-                }
-                let since = if *at == 0 { index } else { *since };
-                let piece = self.give((keyspace, slice), (*at, *bytes), time, planted);
-                let Reply::Array(mut piece) = piece else { return Some(piece) };
-                piece.push(Reply::bulk(since.to_string()));
-                Reply::Array(piece)
-            }
-            Operation::Changes { keyspace, slice, since, number, bytes } => {
-                let wanted = |key: &[u8]| slice.holds(own(keyspace, key));
-                let Some(piece) = self.db.changed(*since, *number, *bytes, &wanted) else {
-                    return Some(refused("nobody remembers what has changed"));
-                };
-                let more = Reply::bulk(u8::from(piece.more).to_string());
-                let gone = Reply::Array(piece.gone.into_iter().map(Reply::Bulk).collect());
-                let time = Reply::bulk(time.0.to_string());
-                Reply::Array(vec![more, time, Reply::Bulk(piece.chunk.into()), gone])
-            }
-            _ => return None,
-        })
+    /// How many keys of a step are beside a slice; one of them; and the position of the next step.
+    pub(super) fn tally(
+        &self,
+        cx: Context,
+        (keyspace, beside): (&str, &Slice),
+        at: u64,
+    ) -> Result<Vec<Reply>, NotYet> {
+        if self.db.due(cx.now_ms) > self.db.due(cx.committed_ms) {
+            return Err(NotYet::Due);
+        }
+        let wanted = |key: &[u8]| !beside.holds(own(keyspace, key));
+        let tally = self.db.tally(at, (cx.now_ms, cx.seed), &wanted);
+        let (count, drawn, next) = tally.ok_or(NotYet::Short)?;
+        Ok(vec![Reply::int(count), drawn.map_or(Reply::Null, Reply::Bulk), digits(next)])
     }
 
     /// Takes in a piece, at `index`. One that comes after the last, or of another stage, changes nothing: the keys have
@@ -132,10 +179,12 @@ impl Keys {
         if !self.is_at(epoch) {
             return Reply::int(0); // Of a stage that is over: they may have come back.
         }
-        let next = self.db.clear_slice(at, &|key| slice.holds(own(keyspace, key)));
-        next.map_or_else(
-            || refused("not all keys are in memory"),
-            |next| Reply::bulk(next.to_string()),
-        )
+        if self.db.table_id().is_some() {
+            return refused("not all keys are in memory");
+        }
+        let wanted = |key: &[u8]| slice.holds(own(keyspace, key));
+        let (keys, next) = self.db.names(at, usize::MAX, &wanted).expect("all are in memory");
+        self.db.discard(&keys, next == 0);
+        digits(next)
     }
 }

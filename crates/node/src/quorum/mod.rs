@@ -230,6 +230,7 @@ impl Node {
             give_up: self.config.request_timeout * 4 / 5,
             spare_log: self.config.snapshot_bytes,
             chunk_bytes: self.config.chunk_bytes,
+            fetch_rate: self.config.transfer_rate,
             planted: self.config.planted,
         }
     }

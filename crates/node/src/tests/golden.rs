@@ -174,14 +174,14 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ("copy anew", Operation::Catalog(Change::CopyAnew { name: keyspace(), epoch })),
         (
             "follow",
-            Operation::Follow { keyspace: keyspace(), slice: range(), at: 7, bytes: 9, since: 5 },
+            Operation::Follow { keyspace: keyspace(), slice: range(), at: 7, bytes: 9, copy: 5 },
         ),
         (
             "changes",
             Operation::Changes {
                 keyspace: keyspace(),
                 slice: range(),
-                since: 5,
+                copy: 5,
                 number: 2,
                 bytes: 9,
             },
@@ -190,6 +190,17 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ("survey", Operation::Survey { keyspace: keyspace(), slice: Some(range()) }),
         ("take in", Operation::TakeIn { epoch, time, chunk: bytes("chunk") }),
         ("forget", Operation::Forget { epoch, keyspace: keyspace(), slice: range(), at: 7 }),
+        ("names", Operation::Names { keyspace: keyspace(), slice: range(), at: 7, bytes: 9 }),
+        ("discard", Operation::Discard { epoch, keys: vec![bytes("k")], last: true }),
+        ("tally", Operation::Tally { keyspace: keyspace(), beside: range(), at: 7 }),
+        (
+            "alter without",
+            Operation::Catalog(Change::AlterWithout {
+                name: keyspace(),
+                contract: parted(),
+                silent: vec![NodeId(2)],
+            }),
+        ),
     ]
 }
 
@@ -271,7 +282,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("disowned", Content::Disowned { disk: 2, life: 3 }),
         ("dismissed", Content::Dismissed { disk: 300 }),
         ("nodes", Content::Nodes(Nodes::default())),
-        ("holds", Content::Holds { version: 7, held: Held { bytes: 9, moving: [(2, 5)].into() } }),
+        ("holds", Content::Holds { version: 7, held: Held { bytes: 9, each: [(2, 5)].into() } }),
         ("standing", Content::Standing(standing)),
         ("synced", Content::Synced),
         ("quorum", Content::Quorum { group: 1, from: NodeId(2), to: NodeId(3), message: stored }),

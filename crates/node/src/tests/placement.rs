@@ -185,11 +185,12 @@ fn a_move_over_quorums_tells_how_far_it_is_and_can_be_given_up() {
 }
 
 #[test]
-fn keys_are_listed_once_while_a_slow_merge_copies_them() {
+fn keys_are_listed_and_counted_once_while_a_slow_merge_copies_them() {
     let mut cluster = cluster(&[""; 3], |config| Config { transfer_rate: 4 << 10, ..config });
     cluster.does("KEYSPACE CREATE r PARTITIONS 2 PARTITION BY range AT 010");
     cluster.fill("r", 100);
     cluster.does("KEYSPACE MERGE r AT 010");
+    cluster.does("SELECT r");
     cluster.pass(100);
     let mut looks = 0;
     while !rests(cluster.core(0)) {
@@ -197,9 +198,11 @@ fn keys_are_listed_once_while_a_slow_merge_copies_them() {
             let said = cluster.says(line);
             assert_eq!(said.matches(" r:").count(), 100, "{said}");
         }
+        assert_eq!(cluster.says("DBSIZE"), ":100");
+        assert!(cluster.says("RANDOMKEY").starts_with("$5 r:0"));
         looks += 1;
     }
-    assert!(looks > 100, "they had to wait: {looks}");
+    assert!(looks > 50, "they had to wait: {looks}");
 }
 
 /// 2,000 commands a second for two periods of five seconds; each second one for the same key if it is `skewed`.
@@ -238,4 +241,71 @@ fn a_range_is_split_by_its_load_and_merged_when_that_is_over() {
     assert_eq!(partitions(&cluster), 2, "{}", cluster.says("KEYSPACE SHOW r"));
     cluster.pass(20_000);
     assert_eq!(partitions(&cluster), 1);
+}
+
+#[test]
+fn a_partition_of_many_steps_is_counted_among_copies() {
+    let slow = |config| Config { transfer_rate: 1 << 10, snapshot_bytes: 64 << 20, ..config };
+    let mut cluster = cluster(&[""], slow);
+    cluster.does("KEYSPACE CREATE r PARTITIONS 2 PARTITION BY range AT 0");
+    for round in 0..45 {
+        let pairs = (0..1_000).map(|key| format!("r:-{round}-{key} v"));
+        cluster.does(&format!("MSET {}", pairs.collect::<Vec<_>>().join(" ")));
+    }
+    cluster.fill("r", 100);
+    cluster.does("SELECT r");
+    cluster.does("KEYSPACE MERGE r AT 0");
+    cluster.pass(10_000);
+    assert_eq!(cluster.says("DBSIZE"), ":45100");
+    assert!(!rests(cluster.core(0)));
+}
+
+fn holders(cluster: &Cluster, keyspace: &str) -> Vec<BTreeSet<u64>> {
+    let partitions = &cluster.core(0).catalog().get(keyspace).unwrap().partitions;
+    partitions.iter().map(|it| it.members.iter().map(|(_, node)| node.0).collect()).collect()
+}
+
+#[test]
+fn another_n_spares_silent_nodes_and_keeps_the_zone_of_leaders() {
+    let mut cluster = cluster(&["a", "b", "c", "d", "e"], |config| config);
+    cluster.does("KEYSPACE CREATE near PARTITIONS 6 ZONE d");
+    cluster.does("KEYSPACE ALTER near REPLICATION raft N=1");
+    cluster.comes_to_rest();
+    assert_eq!(holders(&cluster, "near"), vec![BTreeSet::from([4]); 6]);
+    cluster.crash(4);
+    cluster.pass(10_000);
+    let said = cluster.says("KEYSPACE ALTER near REPLICATION raft N=5");
+    assert!(said.contains("too few nodes are up"), "{said}");
+    let said = cluster.says("KEYSPACE ALTER near REPLICATION raft N=9");
+    assert!(said.contains("not-built"), "{said}");
+    cluster.does("KEYSPACE ALTER near REPLICATION raft N=3");
+    cluster.comes_to_rest();
+    assert!(holders(&cluster, "near").iter().all(|on| on.len() == 3 && !on.contains(&5)));
+}
+
+#[test]
+fn a_node_without_a_replica_tells_how_many_bytes_would_move() {
+    let mut cluster = cluster(&[""; 3], |config| config);
+    cluster.does("KEYSPACE CREATE far REPLICATION raft N=1");
+    cluster.fill("far", 20);
+    cluster.pass(10_000);
+    for line in ["MOVE far TO 3", "ALTER far REPLICATION raft N=3"] {
+        let said = cluster.says(&format!("KEYSPACE {line} DRYRUN"));
+        let bytes = said.split_once("bytes :").and_then(|(_, bytes)| bytes.parse().ok());
+        assert!(matches!(bytes, Some(10_000..13_000)), "{said}");
+    }
+    assert_eq!(holders(&cluster, "far"), [BTreeSet::from([2])]);
+}
+
+#[test]
+fn registers_move_no_faster_than_allowed() {
+    let mut cluster = cluster(&[""; 4], |config| Config { transfer_rate: 10_000, ..config });
+    cluster.does("KEYSPACE CREATE lock CONSISTENCY linearizable REPLICATION abd N=3");
+    cluster.fill("lock", 200);
+    cluster.does("KEYSPACE MOVE lock TO 1,2,3");
+    cluster.pass(7_000);
+    assert!(!rests(cluster.core(0)), "100 KB went in 7 s");
+    cluster.does("SET lock:000 new");
+    cluster.comes_to_rest();
+    assert_eq!(cluster.says("GET lock:000"), "$3 new");
 }

@@ -34,7 +34,7 @@ impl Trio {
     }
 
     /// How many keys each partition of `orders` has, by its name.
-    fn shares(&self) -> Vec<(String, usize)> {
+    pub(super) fn shares(&self) -> Vec<(String, usize)> {
         let core = self.nodes[0].0.core();
         let keyspace = core.catalog().get("orders").expect("declared");
         let keys = |group| core.group(group).and_then(|group| group.machine.keys());
@@ -44,7 +44,7 @@ impl Trio {
         keyspace.partitions.iter().map(share).collect()
     }
 
-    fn shares_are(&self, expected: &[(&str, usize)]) {
+    pub(super) fn shares_are(&self, expected: &[(&str, usize)]) {
         let expected: Vec<(String, usize)> =
             expected.iter().map(|(name, keys)| ((*name).into(), *keys)).collect();
         assert_eq!(self.shares(), expected);
@@ -162,12 +162,13 @@ fn a_name_of_a_directory_goes_elsewhere() {
 fn what_cannot_be_cut_is_refused_by_name() {
     let mut trio = Trio::new().filled(3);
     let create = "KEYSPACE CREATE hashed PARTITIONS 2";
-    let disk = "KEYSPACE CREATE stored TABLE disk";
-    assert_eq!(trio.run(0, 1, &[create, disk]), "+OK +OK");
+    let registers = "KEYSPACE CREATE lock REPLICATION abd";
+    assert_eq!(trio.run(0, 1, &[create, registers]), "+OK +OK");
     for (line, expected) in [
         ("KEYSPACE SPLIT nowhere AT m", "no such keyspace: nowhere"),
         ("KEYSPACE SPLIT hashed AT m", "keyspace hashed is cut by hash or by name"),
-        ("KEYSPACE SPLIT stored AT m", "keyspace stored has its TABLE on disk"),
+        ("KEYSPACE SPLIT lock AT m", "keyspace lock is over quorums"),
+        ("KEYSPACE ALTER lock ZONE eu", "not-built"),
         ("KEYSPACE MERGE orders AT m", "no partition of keyspace orders begins at `m`"),
         ("KEYSPACE SPLIT orders AT a,b", "`a,b` cannot stand after AT in a contract"),
         ("KEYSPACE SPLIT orders AT reads", "`reads` cannot stand after AT in a contract"),

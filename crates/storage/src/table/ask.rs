@@ -13,13 +13,22 @@ pub struct TableId {
     pub serial: u64,
 }
 
-/// Keys in hash order, to be shown without their values.
+/// Keys in hash order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stretch {
     /// The lowest hash.
     pub from: u64,
     /// About how many keys; all of one hash are taken together.
     pub count: usize,
+    /// With their values, and fewer keys if these have so many bytes; `None`: outlines, without values.
+    pub values: Option<usize>,
+}
+
+impl Stretch {
+    /// About `count` keys from a hash on, without their values.
+    pub fn outlines(from: u64, count: usize) -> Stretch {
+        Stretch { from, count, values: None }
+    }
 }
 
 /// What one operation touches: everything it could look at when it is executed.
@@ -97,7 +106,7 @@ pub struct Window {
     pub asked: Stretch,
     /// Hashes from here on were not looked at; `None` if there are none.
     pub to: Option<u64>,
-    /// Keys and encoded outlines, in order of hash and key.
+    /// Keys and encoded entries or outlines, in order of hash and key.
     pub keys: Vec<(Bytes, Bytes)>,
 }
 

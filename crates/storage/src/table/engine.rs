@@ -283,20 +283,25 @@ fn window(
     asked: Stretch,
     outline: fn(&[u8]) -> Option<Vec<u8>>,
 ) -> Result<Window, EngineError> {
-    let (mut keys, mut last) = (Vec::new(), asked.from);
+    let (mut keys, mut last, mut bytes) = (Vec::new(), asked.from, 0);
     let from = asked.from.to_be_bytes();
     for stored in entries.range::<&[u8]>(from.as_slice()..)? {
         let (at, value) = stored?;
         let hash = hash_at(at.value());
-        if keys.len() >= asked.count && hash != last {
+        let full = keys.len() >= asked.count || asked.values.is_some_and(|most| bytes > most);
+        if full && hash != last {
             return Ok(Window { asked, to: Some(hash), keys });
         }
         last = hash;
         let key = &at.value()[HASH..];
         let unreadable =
             || EngineError::Unreadable(file.to_string(), key.escape_ascii().to_string());
-        let made = outline(value.value()).ok_or_else(unreadable)?;
-        keys.push((Bytes::from(key), Bytes::from(made)));
+        let shown = match asked.values {
+            Some(_) => Bytes::from(value.value()),
+            None => Bytes::from(outline(value.value()).ok_or_else(unreadable)?),
+        };
+        bytes += key.len() + shown.len();
+        keys.push((Bytes::from(key), shown));
     }
     Ok(Window { asked, to: None, keys })
 }

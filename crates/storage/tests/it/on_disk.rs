@@ -84,7 +84,7 @@ impl Rig {
 
     /// From `from` on, about `count` keys.
     fn scan(&mut self, from: u64, count: usize) {
-        self.want(&Needs { keys: Vec::new(), stretches: vec![Stretch { from, count }] });
+        self.want(&Needs { keys: Vec::new(), stretches: vec![Stretch::outlines(from, count)] });
         let (mut found, mut at) = (Vec::new(), from);
         while found.len() < count {
             match self

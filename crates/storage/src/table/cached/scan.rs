@@ -28,7 +28,7 @@ pub(super) struct Seen<E> {
 impl<E: Wire> Seen<E> {
     pub(super) fn of(window: Window) -> Seen<E> {
         let Window { asked, to, keys } = window;
-        let keys = keys.into_iter().map(|(key, outline)| (hash_of(&key), key, decoded(&outline)));
+        let keys = keys.into_iter().map(|(key, entry)| (hash_of(&key), key, decoded(&entry)));
         Seen { asked, to, keys: keys.collect() }
     }
 }
@@ -46,14 +46,29 @@ impl<E> Seen<E> {
 impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub(super) fn has_seen(&self, stretch: Stretch) -> bool {
         self.seen.iter().any(|seen| {
-            seen.asked.from == stretch.from
+            (seen.asked.from, seen.asked.values) == (stretch.from, stretch.values)
                 && (seen.asked.count >= stretch.count || seen.to.is_none())
         })
     }
 
     /// Visits every key of the lowest hash that is at least `from`. Entries may be outlines.
     pub fn scan(&self, from: u64, each: &mut dyn FnMut(&[u8], &E)) -> Scanned {
-        let seen = self.seen.iter().filter(|seen| seen.covers(from)).max_by_key(|s| s.asked.count);
+        self.scan_of(from, |asked| asked.values.is_none(), each)
+    }
+
+    /// As [`CachedTable::scan`], within stretches that were loaded with their values.
+    pub fn scan_values(&self, from: u64, each: &mut dyn FnMut(&[u8], &E)) -> Scanned {
+        self.scan_of(from, |asked| asked.values.is_some(), each)
+    }
+
+    fn scan_of(
+        &self,
+        from: u64,
+        fits: fn(Stretch) -> bool,
+        each: &mut dyn FnMut(&[u8], &E),
+    ) -> Scanned {
+        let seen = self.seen.iter().filter(|seen| fits(seen.asked) && seen.covers(from));
+        let seen = seen.max_by_key(|seen| seen.asked.count);
         if seen.is_none() && !self.pristine {
             return Scanned::Unknown;
         }
@@ -88,9 +103,9 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     fn visit(&self, hash: u64, seen: Option<&Seen<E>>, each: &mut dyn FnMut(&[u8], &E)) {
         let resident = self.slots.at(hash);
         let stored = seen.map_or(&[][..], |seen| seen.from(hash));
-        for (_, key, outline) in stored.iter().take_while(|(at, ..)| *at == hash) {
+        for (_, key, entry) in stored.iter().take_while(|(at, ..)| *at == hash) {
             if resident.iter().all(|slot| *slot.key != **key) {
-                each(key, outline);
+                each(key, entry);
             }
         }
         for slot in resident {
