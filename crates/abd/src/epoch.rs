@@ -43,6 +43,7 @@ impl Abd {
         let bytes = record.size();
         match record {
             Record::Register { key, version } => self.table.wrote(at, bytes, key, version),
+            Record::Forgotten(keys) => keys.iter().for_each(|key| self.table.forget(key)),
             Record::Standing(standing) => {
                 self.standing = standing;
                 self.table.stands(at, bytes);

@@ -200,6 +200,10 @@ pub enum Request {
     Opened(Configuration),
     /// Other owners are wanted, and this replica is one of them.
     Change(Change),
+    /// Registers of another partition, which nobody asks for here yet.
+    Take(Vec<(Bytes, Version)>),
+    /// Another partition serves these.
+    Forget(Vec<Bytes>),
     /// This replica keeps the log of the whole node long: write some of what is oldest once more.
     Shorten,
 }
@@ -268,10 +272,13 @@ pub enum Record {
     /// In which epoch the replica is, and what it has promised. If it has to keep no registers any more, those before
     /// this record are gone.
     Standing(Standing),
+    /// What earlier records say of these registers is void: another partition serves them.
+    Forgotten(Vec<Bytes>),
 }
 wire_enum!(Record, version 1 {
     1 => Register { key, version },
     2 => Standing(standing),
+    3 => Forgotten(keys),
 });
 
 impl protocol::Record for Record {}
@@ -282,6 +289,7 @@ impl Record {
         const FRAME: usize = 64;
         let content = match self {
             Record::Register { key, version } => version.size() + key.len(),
+            Record::Forgotten(keys) => keys.iter().map(|key| key.len()).sum(),
             Record::Standing(standing) => 8 * standing.configuration.owners.len(),
         };
         (FRAME + content) as u64

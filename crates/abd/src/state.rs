@@ -15,6 +15,8 @@ pub struct Config {
     pub id: NodeId,
     /// Higher than in any earlier life.
     pub life: u64,
+    /// Its writes of this life are counted from here: far from where the same node counts in other partitions.
+    pub sequence: u64,
     /// The N that keep the registers, if its records do not say that there are newer ones.
     pub configuration: Configuration,
     /// R: so many answer a query.
@@ -206,7 +208,7 @@ impl Abd {
             timers: Timers::default(),
             // Answers to what an earlier life has asked are answers to nothing.
             tickets: rng.next_u64() >> 16,
-            writes: 0,
+            writes: config.sequence,
             ignored: None,
             config,
         }

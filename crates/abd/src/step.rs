@@ -88,6 +88,8 @@ impl Abd {
             }
             Request::Opened(configuration) => return self.on_opened(configuration, out),
             Request::Change(wanted) => return self.on_change(now, wanted, out),
+            Request::Take(registers) => return self.on_take(&registers, out),
+            Request::Forget(keys) => self.on_forget(keys, out),
             Request::Shorten => (0..SHORTEN).for_each(|_| self.write_oldest(out)),
         }
         Ok(())

@@ -78,6 +78,15 @@ impl Table {
         self.live = self.standing.map_or(0, |(_, bytes)| bytes);
     }
 
+    /// Another partition keeps this one.
+    pub(crate) fn forget(&mut self, key: &Bytes) {
+        if let Some(held) = self.registers.remove(key) {
+            let needed = self.newest.remove(&held.at);
+            assert!(needed.is_some(), "a register without a record");
+            self.live -= held.bytes;
+        }
+    }
+
     /// Registers whose newest records stand at `start` or later, up to about so many bytes; the place after them; and
     /// whether that is all.
     pub(crate) fn since(
@@ -142,6 +151,20 @@ impl Abd {
     /// About how many bytes of the log are still needed.
     pub fn log_weight(&self) -> u64 {
         self.table.live
+    }
+
+    /// The registers whose newest records stand at `start` or later, in that order: where, how long, and what they
+    /// hold.
+    pub fn written_since(
+        &self,
+        start: Position,
+    ) -> impl Iterator<Item = (Position, u64, &Bytes, &Version)> {
+        self.table.newest.range(start..).filter_map(|(at, (says, _))| {
+            let Says::Register(key) = says else { return None };
+            let held = &self.table.registers[key];
+            assert_eq!(held.at, *at, "another record is the newest");
+            Some((*at, held.bytes, key, &held.version))
+        })
     }
 
     /// Holds `version`, unless it holds a newer one.

@@ -29,8 +29,7 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             let said =
                 client.ask(&[&["KEYSPACE", "MOVE", name], &*words.collect::<Vec<_>>()].concat())?;
             out::line(format_args!("{}", text(&said)));
-            let shown = client.ask(&["KEYSPACE", "SHOW", name])?;
-            rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));
+            show(&mut client, name)?;
         }
         KeyspaceVerb::Split(it) => cut(&mut client, "SPLIT", it)?,
         KeyspaceVerb::Merge(it) => cut(&mut client, "MERGE", it)?,
@@ -58,8 +57,7 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
                 return membership::planned(&mut client, &words);
             }
             client.ask(&words)?;
-            let shown = client.ask(&["KEYSPACE", "SHOW", name])?;
-            rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));
+            show(&mut client, name)?;
         }
         KeyspaceVerb::Drop { name } => {
             client.ask(&["KEYSPACE", "DROP", name])?;
@@ -71,10 +69,15 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));
         }
         KeyspaceVerb::Show { name } => {
-            let shown = client.ask(&["KEYSPACE", "SHOW", name])?;
-            rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));
+            show(&mut client, name)?;
         }
     }
+    Ok(())
+}
+
+fn show(client: &mut Client, name: &str) -> Result<(), Failure> {
+    let shown = client.ask(&["KEYSPACE", "SHOW", name])?;
+    rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));
     Ok(())
 }
 

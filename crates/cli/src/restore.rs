@@ -158,8 +158,7 @@ impl Target<'_> {
             self.client.ask(&words)?;
             return Ok(true);
         }
-        let shown = self.client.fields(&[b"KEYSPACE", b"SHOW", name.as_bytes()])?;
-        if shown.text("state")? == "being restored" {
+        if self.is_being_restored(name)? {
             out::line(format_args!("keyspace {name} is being restored already: going on"));
             return Ok(true);
         }
@@ -168,6 +167,20 @@ impl Target<'_> {
             return Ok(false);
         }
         Err(format!("keyspace {name} exists already"))
+    }
+
+    /// A restore that was cut off early has left a declaration: what for shows only once that is through.
+    fn is_being_restored(&mut self, name: &str) -> Result<bool, Failure> {
+        let since = Instant::now();
+        while since.elapsed() < PATIENCE {
+            let shown = self.client.fields(&[b"KEYSPACE", b"SHOW", name.as_bytes()])?;
+            let state = shown.text("state")?;
+            if state != "being declared" {
+                return Ok(state == "being restored");
+            }
+            std::thread::sleep(PAUSE);
+        }
+        Err(format!("keyspace {name} is still being declared: try again when it is"))
     }
 
     /// Gives the keyspace the pieces that it has not; false if it had all.

@@ -92,7 +92,7 @@ impl Changes {
             let has_waited = self.owed.remove(&key) | self.long.remove(&key);
             match find(&key) {
                 Some(entry) if is_long(entry) && has_waited => {
-                    self.leaving = Some((key, entry.clone(), 0))
+                    self.leaving = Some((key, entry.clone(), 0));
                 }
                 Some(entry) if is_long(entry) => _ = self.long.insert(key),
                 Some(entry) => encode(&key, entry, &mut chunk),
@@ -144,8 +144,8 @@ pub enum Left {
 }
 
 impl Db {
-    /// From now on it is remembered which keys change, unless it is for this attempt already; an earlier one is followed
-    /// no more. Answers the name to ask by; `None` if a later one has begun.
+    /// From now on it is remembered which keys change, unless it is for this attempt already; an earlier one is
+    /// followed no more. Answers the name to ask by; `None` if a later one has begun.
     pub fn follow(&mut self, attempt: Attempt) -> Option<u64> {
         self.sum.changes.take_if(|it| it.lost || it.attempt.epoch < attempt.epoch);
         let begun = || Changes {

@@ -79,6 +79,9 @@ impl Leaderless {
 
     /// Looks at the next tombstone; false if there is none left.
     fn bury_next(&mut self) -> bool {
+        if self.config.gives && !self.config.planted.is(Mutant::BuryWhileGiving) {
+            return false;
+        }
         let Some(Cleaning { seen, horizon, last, .. }) = &mut self.cleaning else { return false };
         let Some(place) = self.table.next_grave(last.as_ref()) else { return false };
         // Where the latest wins, a tombstone goes on beating what is older until nothing older can come.

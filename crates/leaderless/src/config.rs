@@ -16,6 +16,8 @@ pub struct Config {
     pub others: NodeSet,
     /// This replica will be gone soon: it takes no more hints.
     pub leaves: bool,
+    /// See [`crate::Members::gives`].
+    pub gives: bool,
     /// Whether the others stand in for owners that do not answer, in reads as well as in writes.
     pub sloppy: bool,
     /// Of concurrent versions the one with the latest stamp wins, a deletion included: whoever reads applies this, and
@@ -61,6 +63,7 @@ impl Config {
             learner: None,
             others,
             leaves: false,
+            gives: false,
             sloppy: true,
             latest_wins: false,
             acks: 1,

@@ -18,6 +18,7 @@
 //! | | what an owner knows of its keys, with one clock for all | `table`, `keep` |
 //! | | where the latest wins: what has lost | `beaten` |
 //! | | keys get other owners | `members` |
+//! | | some keys go to another partition | `slice` |
 //! | | where dots come from | `counter` |
 //! | | which records are needed; coming back from them | `log`, `recover` |
 //! | | how old an answer can be; how likely a read misses a write (Bailis et al. 2012) | `age`, `lag` |
@@ -60,6 +61,7 @@ mod read;
 mod recover;
 mod repair;
 mod session;
+mod slice;
 mod state;
 mod step;
 mod sweep;
@@ -75,4 +77,5 @@ pub use config::Config;
 pub use list::hash;
 pub use message::{Failure, Known, Members, Message, Output, Part, Record, Request, Version};
 pub use session::{Guarantees, Session};
+pub use slice::{is_mark, mark};
 pub use state::{Counts, Ignored, Leaderless};

@@ -105,6 +105,17 @@ impl Log {
         [first, self.clock.map(|(at, _)| at)].into_iter().flatten().min()
     }
 
+    /// The newest records of keys from `start` on, each with its size.
+    pub(crate) fn keys_since(
+        &self,
+        start: Position,
+    ) -> impl Iterator<Item = (Position, u64, &Place)> {
+        self.newest.range(start..).filter_map(|(at, (thing, span))| match thing {
+            Thing::Key(place) => Some((*at, span.bytes, place)),
+            Thing::Hint(_) => None,
+        })
+    }
+
     /// Whether it outweighs what it keeps.
     fn is_long(&self, spare: u64) -> bool {
         let first = self.newest.first_key_value().map(|(_, (_, span))| span.before);

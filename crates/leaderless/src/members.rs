@@ -23,9 +23,9 @@ use protocol::{Effects, Mutant, NodeId, Now, quorum};
 impl Leaderless {
     /// Who is there, as far as is known here.
     pub fn members(&self) -> Members {
-        let Config { owners, learner, others, leaves, .. } = &self.config;
+        let Config { owners, learner, others, leaves, gives, .. } = &self.config;
         let (owners, others) = (owners.clone(), others.clone());
-        Members { owners, learner: *learner, others, leaves: *leaves }
+        Members { owners, learner: *learner, others, leaves: *leaves, gives: *gives }
     }
 
     /// Whether this replica has taken over all that `owner` knew, since it is a learner.
@@ -46,10 +46,10 @@ impl Leaderless {
     /// Nodes have come or gone, or keys have other owners. A sweep that is under way has asked others than these, and
     /// proves nothing.
     pub(crate) fn meet(&mut self, now: Now, members: Members) {
-        let Members { owners, learner, others, leaves } = members;
+        let Members { owners, learner, others, leaves, gives } = members;
         assert!(!owners.is_empty(), "a partition without owners");
         assert!(learner.is_none_or(|id| !owners.contains(id)), "an owner learns to be one");
-        self.config = Config { owners, learner, others, leaves, ..self.config.clone() };
+        self.config = Config { owners, learner, others, leaves, gives, ..self.config.clone() };
         self.check_members();
         let keepers = self.config.keepers();
         for operation in self.operations.values_mut() {
@@ -68,6 +68,7 @@ impl Leaderless {
 
     pub(crate) fn check_members(&self) {
         let keepers = self.config.keepers();
+        assert!(self.config.id != crate::slice::IMPORTER, "its dots would be taken for copies");
         assert_eq!(keepers.overlap(&self.config.others), 0, "an owner that is none");
         let known = self.config.owns() || self.config.others.contains(self.config.id);
         assert!(known, "{} is a stranger", self.config.id);

@@ -248,6 +248,22 @@ pub enum Request {
     },
     /// Nodes have come or gone, or keys have other owners.
     Members(Members),
+    /// Find out all that was acknowledged so far ([`crate::Leaderless::has_swept`]).
+    Sweep,
+    /// Keys of another partition, which nobody writes here yet. Every owner is told the same.
+    Take {
+        /// The count of the attempt's [`crate::mark`], and one more for each version that it has brought before.
+        after: u64,
+        /// Each with all that stands of it.
+        keys: Vec<(Bytes, Vec<Version>)>,
+    },
+    /// Another partition serves these keys. Every owner is told before an attempt brings any, if only of none.
+    Forget {
+        /// Higher than that of any copies that are to be forgotten.
+        attempt: u64,
+        /// The keys.
+        keys: Vec<Bytes>,
+    },
     /// This replica keeps the log of the whole node long: write some of what is oldest once more.
     Shorten,
 }
@@ -263,6 +279,8 @@ pub struct Members {
     pub others: NodeSet,
     /// This replica will be gone soon: it takes no more hints.
     pub leaves: bool,
+    /// Keys are being copied to another partition, which must hear of deletions: no tombstone is buried.
+    pub gives: bool,
 }
 
 /// To the host. All leave early: what they say is durable at the replicas that said so, or nothing.

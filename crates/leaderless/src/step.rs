@@ -75,6 +75,9 @@ impl Leaderless {
                 self.meet(now, members);
                 Ok(())
             }
+            Request::Sweep => self.sweep_anew(now),
+            Request::Take { after, keys } => self.on_take(now, (after, keys), out),
+            Request::Forget { attempt, keys } => self.on_forget(now, (attempt, &keys), out),
             Request::Shorten => {
                 (0..SHORTEN).for_each(|_| self.write_oldest(out));
                 Ok(())

@@ -62,6 +62,22 @@ pub(crate) struct Sweep {
     pause: Duration,
     /// Whether anything has changed since it began.
     pub(crate) news: bool,
+    /// So many more times it tries again at once, until one is whole: clients may be waiting for it (`slice`).
+    hasty: u32,
+}
+
+impl Sweep {
+    /// One that somebody waits for.
+    pub(crate) fn awaited() -> Sweep {
+        Sweep { hasty: 5 * TRIES, ..Sweep::default() }
+    }
+
+    /// Whether it tries again at once.
+    fn insists(&mut self) -> bool {
+        let insists = self.last.is_none() && self.hasty > 0;
+        self.hasty -= u32::from(insists);
+        insists
+    }
 }
 
 impl Leaderless {
@@ -85,6 +101,9 @@ impl Leaderless {
             self.sweep.found = None;
             return self.next_owner(now, out);
         }
+        if !self.sweep.waiting.is_empty() && self.sweep.insists() {
+            return self.ask_for_hints(now, out);
+        }
         if !self.sweep.waiting.is_empty() {
             let silent = core::mem::take(&mut self.sweep.waiting);
             silent.iter().for_each(|id| _ = self.silent.insert(id));
@@ -97,7 +116,7 @@ impl Leaderless {
     fn begin_sweep(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         assert!(self.config.owns(), "only owners sweep");
         assert!(self.sweep.rest.is_empty(), "the last sweep is not over");
-        let (me, ticket, stamp) = (self.config.id, self.ticket(), self.stamp);
+        let (me, ticket) = (self.config.id, self.ticket());
         let mut rest = self.config.keepers();
         rest.remove(me);
         // One that was an other lately may still hold hints as well.
@@ -108,11 +127,17 @@ impl Leaderless {
         sweep.found = Some(Whole::default());
         sweep.rest = rest.iter().chain(guests.iter()).collect();
         self.rng.shuffle(&mut sweep.rest);
-        for id in all.iter() {
+        sweep.waiting = all;
+        self.ask_for_hints(now, out);
+    }
+
+    fn ask_for_hints(&mut self, now: Now, out: &mut Effects<Leaderless>) {
+        assert!(self.sweep.comparison.is_none(), "it compares before all have answered");
+        let (ticket, stamp) = (self.sweep.ticket, self.stamp);
+        for id in self.sweep.waiting.iter() {
             // Early: a question promises nothing.
             out.send_early(id, Message::Owing { ticket, stamp });
         }
-        sweep.waiting = all;
         self.be_patient(now);
         if self.sweep.waiting.is_empty() {
             self.next_owner(now, out);
@@ -208,6 +233,9 @@ impl Leaderless {
             if let Some(before) = before {
                 self.clean(now, before, out);
             }
+        }
+        if self.sweep.insists() {
+            return self.be_patient(now);
         }
         let shortest = self.config.sweep;
         let longest =

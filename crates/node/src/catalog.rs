@@ -166,18 +166,7 @@ impl Catalog {
                 self.level = self.level.max(level);
                 Changed::Decided
             }
-            Change::Activate { name, epoch } => {
-                let dropping = self.is_dropping(&name);
-                if let Some(keyspace) = self.keyspaces.get_mut(&name)
-                    && keyspace.epoch == epoch
-                    && !keyspace.active
-                    && !dropping
-                {
-                    keyspace.active = true;
-                    self.epoch += 1;
-                }
-                Changed::Decided
-            }
+            Change::Activate { name, epoch } => self.activate(&name, epoch),
             Change::Refuse { name, refusal } => {
                 self.refuse(name, refusal);
                 Changed::Decided
@@ -207,6 +196,19 @@ impl Catalog {
                 self.change_libraries(libraries, (only, replace))
             }
         }
+    }
+
+    fn activate(&mut self, name: &str, epoch: u64) -> Changed {
+        let dropping = self.is_dropping(name);
+        if let Some(keyspace) = self.keyspaces.get_mut(name)
+            && keyspace.epoch == epoch
+            && !keyspace.active
+            && !dropping
+        {
+            keyspace.active = true;
+            self.epoch += 1;
+        }
+        Changed::Decided
     }
 
     fn create(&mut self, name: &str, contract: Contract) -> Changed {

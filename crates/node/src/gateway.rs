@@ -296,6 +296,8 @@ pub(crate) enum Owner {
     Declaration(String),
     /// Keys that change hands.
     Reshard(String),
+    /// The same over quorums.
+    Handover(String),
     /// The catalog's leader, who asks how large partitions are.
     Survey,
     /// A replica that fetches the leader's state.

@@ -357,6 +357,12 @@ impl Node {
         body: Body,
         out: &mut Effects<Node>,
     ) {
+        if let Operation::Survey { keyspace, slice } = &body.operation
+            && self.quorums.holds(id)
+        {
+            let outcome = self.survey(now, id, (keyspace, slice.as_ref()));
+            return self.answer_read(now, id, asker, outcome, out);
+        }
         let planted = self.config.planted;
         let served = self.groups.get_mut(&id).filter(|group| !group.is_quarantined());
         let Some(group) = served else {

@@ -116,11 +116,25 @@ impl Heat {
         // Nor is the first of a batch with scripts a command.
         let scripts = matches!(items, [Item::Caller(_) | Item::Effects { .. }, ..]);
         let items = &items[usize::from(scripts)..];
+        let key = |nth: usize| items[nth].commands().flat_map(data::command_keys).next();
+        self.count(now, (items.len() as u64, writes), key);
+    }
+
+    /// One key was asked for.
+    pub(crate) fn note_key(&mut self, now: Now, key: &[u8], writes: bool) {
+        self.count(now, (1, writes), |_| Some(key));
+    }
+
+    fn count<'a>(
+        &mut self,
+        now: Now,
+        (count, writes): (u64, bool),
+        key: impl Fn(usize) -> Option<&'a [u8]>,
+    ) {
         self.turn(now);
-        let count = items.len() as u64;
         *(if writes { &mut self.now.writes } else { &mut self.now.reads }) += count;
-        while let Some(item) = usize::try_from(self.pass).ok().and_then(|at| items.get(at)) {
-            if let Some(key) = item.commands().flat_map(data::command_keys).next() {
+        while self.pass < count {
+            if let Some(key) = key(self.pass as usize) {
                 self.now.look(key);
             }
             // Knuth's linear congruential generator: gaps need no better chance.

@@ -17,7 +17,7 @@
 //! | | SCAN, KEYS, DBSIZE, FLUSHDB |
 //! | 4 | scripts are replicated as effects, publish, and are checked call by call; replicas are placed by zone and |
 //! | | weight, and spread when a node joins; nodes tell each other who is there, and what they hold |
-//! | 5 | partitions with TABLE disk are split, merged and placed; long collections change hands in parts; |
+//! | 5 | partitions on disk or over quorums are split, merged and placed; long collections go in parts; |
 //! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
@@ -70,6 +70,17 @@ pub(crate) fn needed(contract: &Contract, members: u16) -> Option<(u16, &'static
     matches!(contract.reads, Reads::Lease { .. }).then_some((1, "READS lease"))
 }
 
+/// The level that it takes to split, merge or place keys under a contract.
+pub(crate) fn to_cut(contract: &Contract) -> (u16, &'static str) {
+    match contract.table {
+        _ if crate::quorum::is_leaderless(contract.replication) => {
+            (5, "KEYSPACE SPLIT over quorums")
+        }
+        TableKind::Disk => (5, "KEYSPACE SPLIT with TABLE disk"),
+        TableKind::Memory => SPLIT,
+    }
+}
+
 /// Why something must wait for a level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Early {
@@ -92,8 +103,6 @@ pub(crate) const DROP: (u16, &str) = (1, "KEYSPACE DROP");
 pub(crate) const ALTER: (u16, &str) = (1, "KEYSPACE ALTER");
 /// So are splits and merges of their partitions.
 pub(crate) const SPLIT: (u16, &str) = (1, "KEYSPACE SPLIT");
-/// On disk, of a later one.
-pub(crate) const SPLIT_ON_DISK: (u16, &str) = (5, "KEYSPACE SPLIT with TABLE disk");
 /// From this level on nodes tell each other who is there, and how much they hold.
 pub(crate) const INTRODUCE: u16 = 4;
 /// And the catalog places replicas by zone and weight.

@@ -119,6 +119,7 @@ pub use message::{Content, GroupId, Identity, Packet, Record, Replica};
 pub use moves::Moves;
 pub use open::{OpenError, Opened, open, start};
 pub use proposal::{Body, Item, Operation, Outcome, Proposal, Session};
+pub use quorum::{Given, Piece, Question};
 pub use recover::Start;
 pub use replay::{Replay, ReplayError, keys_in};
 pub use resize::Sizes;

@@ -399,6 +399,7 @@ impl Machine {
                 if !users.is_empty() {
                     digest.write(&wire::encode(users));
                 }
+                catalog.imports().values().for_each(|epoch| digest.write_u64(*epoch));
                 catalog.shared().into_iter().for_each(|it| digest.write(&wire::encode(it)));
             }
             State::Keyspace(keys) => {

@@ -5,6 +5,7 @@ use crate::invitation::Cluster;
 use crate::leaders::Standing;
 use crate::moves::Moves;
 use crate::proposal::{Body, Outcome};
+use crate::quorum::{Given, Question};
 use stdx::{Bytes, NodeId, Position};
 use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 
@@ -185,6 +186,22 @@ pub enum Content {
     },
     /// Who answers (`liveness`).
     Gossip(gossip::Packet),
+    /// From the catalog's leader: keys over quorums change hands.
+    Hand {
+        /// The epoch that began the stage.
+        epoch: u64,
+        /// Names the answer.
+        ticket: u64,
+        /// What is to be done.
+        question: Question,
+    },
+    /// It is done, and durable.
+    Handed {
+        /// As asked.
+        ticket: u64,
+        /// If keys were gone through.
+        given: Option<Given>,
+    },
     /// To oneself: all that was persisted when it was said is durable.
     Synced,
     /// To oneself: a missing table entry was loaded.
@@ -212,6 +229,8 @@ wire_enum!(Content, version 1 {
     31 => Synced,
     40 => Quorum { group, from, to, message },
     41 => Register { group, from, to, message },
+    42 => Hand { epoch, ticket, question },
+    43 => Handed { ticket, given },
     50 => Dismissed { disk },
     51 => Nodes(nodes),
     52 => Holds { version, held },

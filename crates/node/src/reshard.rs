@@ -1,5 +1,6 @@
 //! Keys change hands between partitions of a keyspace while it is served: a range is cut in two, two are joined, a name
 //! of a directory goes elsewhere. All three are one thing: a slice of the keys goes from one group to another.
+//! This is how groups with a log do it; over quorums the stages are the same (`quorum::handover`).
 //!
 //! **Copying ahead**, from epoch `a` on: the old group serves the slice, and copies of it go to the new one. The old
 //! group's leader remembers which keys change meanwhile (`data::changes`), and they are copied again, piece by piece,
@@ -40,6 +41,7 @@ use crate::machine::CLOSED;
 use crate::message::GroupId;
 use crate::progress::ITSELF;
 use crate::proposal::{Operation, Outcome};
+use crate::quorum::is_leaderless;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use data::Left;
@@ -222,13 +224,15 @@ impl Node {
     /// On the catalog's leader: takes up every stage that is under way, drops those that are over.
     pub(crate) fn drive_reshards(&mut self, now: Now, out: &mut Effects<Node>) {
         self.end_copies();
+        self.drive_handovers(now, out);
         if !self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading()) {
             self.gateway.reshards.clear();
             return;
         }
         let stages = |(it, way): (&Keyspace, &Reshard)| (it.name.clone(), (way.epoch, way.stage));
-        let underway: BTreeMap<String, (u64, Handover)> =
-            self.catalog().reshards().map(stages).collect();
+        let led =
+            self.catalog().reshards().filter(|(it, _)| !is_leaderless(it.contract.replication));
+        let underway: BTreeMap<String, (u64, Handover)> = led.map(stages).collect();
         self.gateway.reshards.retain(|name, _| underway.contains_key(name));
         let open = self.config.planted.is(Mutant::HandOverOpen);
         let close = if open { Step::CloseNew } else { Step::CloseOld };
@@ -274,7 +278,8 @@ impl Node {
     pub(crate) fn copied_ahead(&self) -> impl Iterator<Item = (GroupId, u64, u64)> {
         self.catalog().reshards().filter(|(_, way)| way.stage == Handover::Ahead).filter_map(
             |(keyspace, way)| {
-                let (bytes, of) = self.gateway.reshards.get(&keyspace.name)?.copied()?;
+                let led = || self.gateway.reshards.get(&keyspace.name)?.copied();
+                let (bytes, of) = led().or_else(|| self.handed_ahead(keyspace, way))?;
                 Some((way.to, bytes, of))
             },
         )
@@ -282,6 +287,9 @@ impl Node {
 
     /// More may be sent to a group.
     pub(crate) fn copy_on(&mut self, now: Now, to: GroupId, out: &mut Effects<Node>) {
+        if self.quorums.holds(to) {
+            return self.drive_handovers(now, out);
+        }
         let way = self.catalog().reshards().find(|(_, way)| way.to == to);
         let Some(name) = way.map(|(keyspace, _)| keyspace.name.clone()) else { return };
         if self.gateway.reshards.get(&name).is_some_and(|progress| progress.op == 0) {

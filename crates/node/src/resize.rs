@@ -8,10 +8,9 @@
 use crate::catalog::{CATALOG_GROUP, Change, Cut, Keyspace, own};
 use crate::contract::PartitionBy;
 use crate::gateway::Owner;
-use crate::heat::{group_keys, middle};
+use crate::heat::{Heat, group_keys, middle};
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
-use crate::quorum::is_leaderless;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -39,6 +38,15 @@ impl Sizes {
     pub(crate) fn is_too_large(self, bytes: u64) -> bool {
         self.split_bytes > 0 && bytes > self.split_bytes
     }
+}
+
+/// What a replica knows of its partition.
+pub(crate) struct Surveyed<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) count: u64,
+    pub(crate) bytes: u64,
+    pub(crate) sample: Vec<stdx::Bytes>,
+    pub(crate) heat: &'a Heat,
 }
 
 /// What a partition has answered.
@@ -84,19 +92,22 @@ impl Survey {
 }
 
 impl Node {
-    /// How large a partition that is led here is, and how much of it a slice would take.
+    /// How large a partition that is led or owned here is, and how much of it a slice would take.
     pub(crate) fn survey(
         &self,
         now: Now,
         id: GroupId,
         (keyspace, slice): (&str, Option<&Slice>),
     ) -> Outcome {
-        let group = self.groups.get(&id).map(|group| &**group);
-        let Some((group, keys)) = group.and_then(|group| Some((group, group.machine.keys()?)))
-        else {
+        let led = self.groups.get(&id).and_then(|group| {
+            let (name, db) = (&group.info.keyspace.name, &group.machine.keys()?.db);
+            let (count, bytes, sample) = (db.len() as u64, db.bytes(), db.sample(SAMPLE));
+            Some(Surveyed { name, count, bytes, sample, heat: &group.heat })
+        });
+        let surveyed = led.or_else(|| self.survey_quorum(id, slice.is_some()));
+        let Some(Surveyed { name, count, bytes, sample, heat }) = surveyed else {
             return Outcome::Done(vec![Reply::err("ERR no keyspace is served here")]);
         };
-        let sample = keys.db.sample(SAMPLE);
         let taken = slice.map_or(0, |slice| {
             sample.iter().filter(|key| slice.holds(own(keyspace, key))).count() as u64
         });
@@ -104,20 +115,19 @@ impl Node {
             let part = u128::from(whole) * u128::from(taken) / sample.len().max(1) as u128;
             Reply::int(u64::try_from(part).expect("no more than all"))
         };
-        let (bytes, count) = (keys.db.bytes(), keys.db.len() as u64);
         let text = |middle: Option<String>| middle.map_or(Reply::Null, Reply::bulk);
         let places = |keys: &[stdx::Bytes]| text(middle(group_keys(keys, keyspace)));
-        let (reads, writes) = group.heat.rates(now);
+        let (reads, writes) = heat.rates(now);
         // One key that takes half of the commands takes them wherever it is.
-        let alone = group.heat.hot(now).first().is_some_and(|(_, share)| *share >= 50);
+        let alone = heat.hot(now).first().is_some_and(|(_, share)| *share >= 50);
         let mut rows = vec![
-            ("partition", Reply::bulk(&group.info.keyspace.name)),
+            ("partition", Reply::bulk(name)),
             ("keys", Reply::int(count)),
             ("bytes", Reply::int(bytes)),
             ("reads", Reply::int(reads)),
             ("writes", Reply::int(writes)),
             ("middle", places(&sample)),
-            ("busy middle", if alone { Reply::Null } else { places(group.heat.newest(now)) }),
+            ("busy middle", if alone { Reply::Null } else { places(heat.newest(now)) }),
         ];
         if slice.is_some() {
             rows.extend([
@@ -144,7 +154,7 @@ impl Node {
 
     fn survey_next(&mut self, now: Now, out: &mut Effects<Node>) {
         let after = self.gateway.surveys.asked.0;
-        let ranges = self.catalog().partitions().filter(|(it, _)| is_resized(it));
+        let ranges = self.catalog().partitions().filter(|(it, _)| is_resized(it, self.level));
         let groups = ranges.map(|(it, partition)| (partition.group, it.name.clone()));
         let Some((group, keyspace)) = groups.filter(|(group, _)| *group > after).min() else {
             return; // The round is over.
@@ -206,9 +216,9 @@ impl Node {
 }
 
 /// Whether a keyspace was declared to be cut into ranges, and may be cut now.
-fn is_resized(keyspace: &Keyspace) -> bool {
+fn is_resized(keyspace: &Keyspace, level: u16) -> bool {
     keyspace.active
         && keyspace.reshard.is_none()
-        && !is_leaderless(keyspace.contract.replication)
+        && level >= crate::level::to_cut(&keyspace.contract).0
         && keyspace.contract.partition_by == PartitionBy::Range
 }

@@ -270,6 +270,9 @@ impl Node {
         }
         Node::event(out, Event::Snapshot { keyspace, index, bytes, received: false });
         self.keep_from(id, first, bytes, out);
+        if id == crate::CATALOG_GROUP {
+            self.create_quorums(now, out); // Some wait for it.
+        }
     }
 
     /// The group starts from a snapshot now: what is older may go once the mark is durable.

@@ -105,6 +105,8 @@ pub(crate) enum Timer {
     Compare,
     /// To ask how large partitions are.
     Sizes,
+    /// To ask again where keys over quorums change hands.
+    Handover,
     /// Moves of groups that are led here go on.
     Move,
     /// The catalog's group may follow the register.

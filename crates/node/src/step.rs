@@ -99,6 +99,10 @@ impl Node {
             }
             self.hear(now, from, (before, packet.life), out);
         }
+        self.admitted(now, from, packet, out);
+    }
+
+    fn admitted(&mut self, now: Now, from: NodeId, packet: Packet, out: &mut Effects<Node>) {
         match packet.content {
             Content::Raft { group, from: sender, to, message } => {
                 self.consensus(now, from, (group, sender, to, message), out);
@@ -106,6 +110,10 @@ impl Node {
             content @ (Content::Quorum { .. } | Content::Register { .. }) => {
                 self.quorum_message(now, from, content, out);
             }
+            Content::Hand { epoch, ticket, question } => {
+                self.hand(now, (from, epoch, ticket), question, out);
+            }
+            Content::Handed { ticket, given } => self.handed(now, (from, ticket), given, out),
             Content::Write { group, body } => self.forwarded_write(group, from, body, out),
             Content::Read { group, ticket, body } => {
                 let asker = Asker { node: from, life: packet.life, number: ticket };
@@ -171,6 +179,7 @@ impl Node {
                 Timer::Retry => self.retry(now, out),
                 Timer::Pause => self.unpause(),
                 Timer::Compare => self.compare(now, out),
+                Timer::Handover => self.drive_handovers(now, out),
                 Timer::Sizes => self.watch_sizes(now, out),
                 Timer::Move => self.drive_moves(now, out),
                 Timer::Nodes => self.drive_nodes(now, out),

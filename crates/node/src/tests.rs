@@ -23,6 +23,7 @@ mod full;
 mod functions;
 mod golden;
 mod groups;
+mod handovers;
 mod hostile;
 mod hostile_again;
 mod leaders;

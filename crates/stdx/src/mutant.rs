@@ -277,6 +277,16 @@ pub enum Mutant {
     SliceEndsWithLoad,
     /// data: changed keys that do not fit into their piece are forgotten.
     ForgetChosen,
+    /// node: keys over quorums change hands before hints are home and owners have compared.
+    HandOverUnswept,
+    /// node: it says that it sends nothing to a slice any more, though a restart would forget that.
+    ForgetCut,
+    /// leaderless: tombstones are buried while keys are copied.
+    BuryWhileGiving,
+    /// node: a context of one partition is believed in another.
+    ForeignContext,
+    /// node: a session believes who stands in for owners that it never met.
+    SessionStaysBehind,
     /// node: keys are handed over while their old group still serves them.
     HandOverOpen,
     /// node: keys change hands once their first piece has.

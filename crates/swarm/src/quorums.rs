@@ -6,8 +6,10 @@
 //! | `cluster` | five whole nodes, and one client at each |
 //! | `versions` | REPLICATION quorum: replicas converge, nothing acknowledged is lost, nothing rises from the dead |
 //! | `registers` | one value for each key: is what the clients saw linearizable? |
+//! | `cuts` | either, while partitions are split, merged and given names |
 
 mod cluster;
+mod cuts;
 mod registers;
 mod versions;
 
@@ -24,8 +26,14 @@ use versions::versions;
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// What must have happened in some seed of many, else it was not tested.
-pub const REQUIRED: &[&str] =
-    &["operations answered", "operations overlapping", "owners replaced", "tombstones", "hints"];
+pub const REQUIRED: &[&str] = &[
+    "operations answered",
+    "operations overlapping",
+    "owners replaced",
+    "tombstones",
+    "hints",
+    "handovers",
+];
 
 /// Whether a run was one that says something: 200 operations, a third of them overlapping and half answered.
 pub fn covers(counts: &Counts) -> bool {
@@ -49,12 +57,21 @@ pub enum Kind {
     Versions,
     /// `registers`, of REPLICATION abd.
     Registers,
+    /// `versions`, with `cuts`.
+    CutVersions,
+    /// `registers`, with `cuts`.
+    CutRegisters,
 }
 
 impl Kind {
-    /// Three of four seeds are of versions, where more can go wrong.
+    /// Three of four seeds are of versions, where more can go wrong. Of each 128 the last 64 are cut.
     pub fn of(seed: u64) -> Kind {
-        if seed % 4 == 3 { Kind::Registers } else { Kind::Versions }
+        match (seed % 4, seed / 64 % 2) {
+            (3, 0) => Kind::Registers,
+            (3, _) => Kind::CutRegisters,
+            (_, 0) => Kind::Versions,
+            _ => Kind::CutVersions,
+        }
     }
 }
 
@@ -66,7 +83,12 @@ pub fn run(seed: u64, faults: bool, planted: Planted) -> Result<Counts, String> 
 /// As [`run`], of one kind.
 pub fn run_as(kind: Kind, seed: u64, faults: bool, planted: Planted) -> Result<Counts, String> {
     let work = || match kind {
-        Kind::Versions => versions(seed, faults, planted),
+        Kind::Versions => versions(seed, (faults, false), planted),
+        Kind::CutVersions => versions(seed, (faults, true), planted),
+        Kind::CutRegisters => {
+            let create = format!("{REGISTERS} {}", cuts::scheme(seed));
+            registers::judged(seed, (faults, true), &create, planted)
+        }
         Kind::Registers => registers(seed, faults, REGISTERS, planted),
     };
     let caught = catching(|| catch_unwind(AssertUnwindSafe(work)));

@@ -46,6 +46,7 @@ impl Model for Owners {
             give_up: Duration::from_secs(3600),
             spare_log: 1 << 30,
             chunk_bytes: 1 << 20,
+            sequence: 0,
             fetch_rate: 0,
             planted: self.planted,
         }

@@ -61,6 +61,7 @@ impl Language for Words {
             give_up: Duration::from_secs(5),
             spare_log: 1 << 20,
             chunk_bytes: 1 << 20,
+            sequence: 0,
             fetch_rate: 0,
             planted: Planted::NONE,
         }
@@ -124,6 +125,7 @@ impl Language for Words {
         match record {
             Record::Register { key, version: held } => format!("{}: {}", text(key), version(held)),
             Record::Standing(it) => standing(it),
+            Record::Forgotten(keys) => format!("{} forgotten", keys.len()),
         }
     }
 

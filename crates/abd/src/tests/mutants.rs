@@ -71,6 +71,7 @@ fn may_open_without(silent: NodeId, planted: Planted) -> bool {
         give_up: Duration::from_secs(1),
         spare_log: 0,
         chunk_bytes: 0,
+        sequence: 0,
         fetch_rate: 0,
         planted,
     };

@@ -151,6 +151,7 @@ impl Trial {
                 give_up: Duration::from_secs(1),
                 spare_log,
                 chunk_bytes,
+                sequence: 0,
                 fetch_rate: chunk_bytes as u64 * 5,
                 planted,
             }

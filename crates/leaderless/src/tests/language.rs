@@ -123,7 +123,7 @@ impl Language for Words {
                 let learner = learner.map(NodeId);
                 let keeps = |id: &NodeId| owners.contains(*id) || learner == Some(*id);
                 let others = nodes.iter().filter(|id| !keeps(id)).collect();
-                Request::Members(Members { owners, learner, others, leaves: false })
+                Request::Members(Members { owners, learner, others, leaves: false, gives: false })
             }
             _ => return Err(format!("no such request: {}", words.join(" "))),
         })

@@ -33,7 +33,7 @@ impl Catalog {
         let learner = self.move_underway.map(|(to, _)| to);
         let keeps = |id: &NodeId| self.owners.contains(*id) || learner == Some(*id);
         let others = self.all.iter().filter(|id| !keeps(id)).collect();
-        Members { owners: self.owners.clone(), learner, others, leaves: false }
+        Members { owners: self.owners.clone(), learner, others, leaves: false, gives: false }
     }
 
     /// A replica starts, with what it has heard last.

@@ -49,6 +49,8 @@ pub struct Partition {
     pub members: Places,
     /// Its newest move, if it was ever moved.
     pub newest_move: Option<Move>,
+    /// Over quorums: the epoch of the copy by which keys last came from another partition; 0 if none ever did.
+    pub imported: u64,
 }
 
 /// What a group serves, as its replicas remember it.
@@ -95,7 +97,7 @@ impl Served {
 impl Partition {
     /// One that was never moved.
     pub(super) fn new(name: String, number: u32, group: GroupId, members: Places) -> Partition {
-        Partition { name, number, group, members, newest_move: None }
+        Partition { name, number, group, members, newest_move: None, imported: 0 }
     }
 
     /// The node of a replica.

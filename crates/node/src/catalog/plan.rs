@@ -224,8 +224,8 @@ impl Catalog {
         })
     }
 
-    /// Where the partitions of a keyspace go to have as many replicas as `wanted` says; `None` if too few nodes are able.
-    /// Those that stay are chosen as new ones are, among the nodes that have one.
+    /// Where the partitions of a keyspace go to have as many replicas as `wanted` says; `None` if too few nodes are
+    /// able. Those that stay are chosen as new ones are, among the nodes that have one.
     pub(super) fn resized(
         &self,
         keyspace: &Keyspace,

@@ -1,7 +1,7 @@
 //! Whether enough nodes are up for a step of placement. Without them it would wait for ever, or stop its keyspace.
 
 use super::plan::Able;
-use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned};
+use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned, Standing};
 use crate::contract::Replication;
 use crate::quorum::is_leaderless;
 use protocol::quorum::majority;
@@ -66,9 +66,41 @@ impl Catalog {
             {
                 let nodes = nodes(&partition.members);
                 enough(&partition.name, &nodes, majority(nodes.len()), up)?;
+                self.foresee_handover(keyspace, up)?;
             }
         }
         Ok(begun)
+    }
+
+    /// A node that is to leave, if there is one.
+    pub(crate) fn leaving(&self) -> Option<NodeId> {
+        let mut all = self.register.iter();
+        all.find(|(_, it)| matches!(it.standing, Standing::Leaving { .. })).map(|(node, _)| node)
+    }
+
+    /// Over quorums every node has to promise something, and not every contract holds across partitions.
+    fn foresee_handover(&self, keyspace: &Keyspace, up: Able<'_>) -> Result<(), String> {
+        let contract = keyspace.reshard.as_ref().map(|it| &it.contract);
+        let Some(contract) = contract.filter(|it| is_leaderless(it.replication)) else {
+            return Ok(());
+        };
+        let name = &keyspace.name;
+        if let Err(error) = crate::quorum::built(contract) {
+            return Err(format!(
+                "keyspace {name} would not keep its promise in several partitions: {error}"
+            ));
+        }
+        if let Some(node) = self.leaving() {
+            return Err(format!(
+                "keyspace {name} is over quorums, so every node takes part: node {node} is leaving"
+            ));
+        }
+        match self.register.iter().find(|(node, _)| !up(*node)) {
+            Some((node, _)) => Err(format!(
+                "keyspace {name} is over quorums, so every node takes part: node {node} is silent"
+            )),
+            None => Ok(()),
+        }
     }
 
     /// A partition whose move waits for a silent node, and holds up all others: one that it goes to or, where nobody

@@ -10,6 +10,7 @@ use crate::contract::{Contract, TableKind};
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use crate::quorum::is_leaderless;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use placement::{Scheme, Slice};
@@ -243,6 +244,19 @@ impl Catalog {
         self.iter().filter_map(|keyspace| Some((keyspace, keyspace.reshard.as_ref()?)))
     }
 
+    /// [`Partition::imported`] of all that have.
+    pub(crate) fn imports(&self) -> BTreeMap<GroupId, u64> {
+        let all = self.partitions().map(|(_, it)| (it.group, it.imported));
+        all.filter(|(_, epoch)| *epoch > 0).collect()
+    }
+
+    /// As a snapshot says.
+    pub(crate) fn set_imports(&mut self, imports: &BTreeMap<GroupId, u64>) {
+        for it in self.keyspaces.values_mut().flat_map(|it| &mut it.partitions) {
+            it.imported = imports.get(&it.group).copied().unwrap_or(0);
+        }
+    }
+
     /// Whether a declaration would have to count keys that are on their way.
     pub(crate) fn hides_keys(&self) -> bool {
         self.reshards().any(|(keyspace, _)| !self.is_pure(&keyspace.name))
@@ -251,11 +265,17 @@ impl Catalog {
     /// What a cut would come to: the contract after it, the partition that gives, the one that gets, and which keys.
     pub(crate) fn preview(&self, name: &str, cut: &Cut) -> Result<Reshard, String> {
         let keyspace = self.at_rest(name)?;
-        if is_leaderless(keyspace.contract.replication) {
+        let (replication, nodes) = (keyspace.contract.replication, self.nodes.len());
+        let early = self.level < crate::level::to_cut(&keyspace.contract).0;
+        if is_leaderless(replication) && early {
             return Err(format!("keyspace {name} is over quorums: it cannot be split yet"));
         }
-        if keyspace.contract.table == TableKind::Disk && self.level < crate::level::SPLIT_ON_DISK.0
-        {
+        if is_leaderless(replication) && nodes < replication.replicas().into() {
+            return Err(format!(
+                "keyspace {name} has more owners than the {nodes} nodes that stay"
+            ));
+        }
+        if keyspace.contract.table == TableKind::Disk && early {
             return Err(format!("keyspace {name} has its TABLE on disk: it cannot be split yet"));
         }
         if self.is_sealed(name) {
@@ -355,6 +375,12 @@ impl Catalog {
                 self.groups.remove(&gone.group);
             }
             return self.renumber(name);
+        }
+        if let Handover::Between { after } = it.stage
+            && is_leaderless(keyspace.contract.replication)
+        {
+            let to = keyspace.partitions.iter_mut().find(|partition| partition.group == it.to);
+            to.expect("it has got the keys").imported = after;
         }
         keyspace.contract = it.contract.clone();
         keyspace.scheme = it.contract.scheme();

@@ -109,7 +109,14 @@ impl Node {
         let Some(op) = self.gateway.ops.get(&number) else { return };
         let (id, write) = (op.group, op.write);
         if self.quorums.holds(id) {
-            return self.ask_quorum(now, number, out);
+            let me = self.identity.node;
+            let owns =
+                || self.catalog().partition(id).is_some_and(|it| it.replica_on(me).is_some());
+            return match op.operation {
+                Operation::Survey { .. } if owns() => self.send_to(now, number, me, out),
+                Operation::Survey { .. } => self.submit_abroad(now, number, out),
+                _ => self.ask_quorum(now, number, out),
+            };
         }
         let Some(group) = self.groups.get(&id).filter(|_| self.follows(id)) else {
             self.submit_abroad(now, number, out);
@@ -314,6 +321,7 @@ impl Node {
             Owner::Move(_) | Owner::Register | Owner::Steward => {} // Seen in the catalog.
             Owner::Nobody => {}
             Owner::Survey => self.surveyed(now, number, &outcome, out),
+            Owner::Handover(name) => self.handover_told(now, (&name, number), &outcome),
             Owner::Reshard(name) => self.reshard_step(now, (&name, number), &outcome, out),
             Owner::Declaration(name) => self.declaration_step(now, (&name, number), outcome, out),
         }

@@ -4,7 +4,6 @@ use super::What;
 use super::keyspace::text;
 use crate::api::ConnId;
 use crate::catalog::{CATALOG_GROUP, Change, Cut};
-use crate::contract::TableKind;
 use crate::heat::Traffic;
 use crate::proposal::Operation;
 use crate::state::Node;
@@ -59,10 +58,8 @@ impl Node {
         let words = if preview { last } else { args.len() };
         let cut = parse(&args, words).ok_or_else(|| Reply::err(USAGE))?;
         let name = text(args.get(2));
-        let level = match self.catalog().get(&name).map(|it| it.contract.table) {
-            Some(TableKind::Disk) => crate::level::SPLIT_ON_DISK,
-            _ => crate::level::SPLIT,
-        };
+        let contract = self.catalog().get(&name).map(|it| &it.contract);
+        let level = contract.map_or(crate::level::SPLIT, crate::level::to_cut);
         let Some(args) = self.when_fresh(now, id, (args, Some(level)), out)? else {
             return Ok(());
         };

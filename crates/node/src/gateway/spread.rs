@@ -110,7 +110,12 @@ impl Merge {
 impl Node {
     /// The keys that stray in the keyspace of a group, as far as is known here.
     fn stray_near(&self, group: GroupId) -> Option<Box<Stray>> {
-        self.catalog().served_by(group)?.0.stray().map(Box::new)
+        let (keyspace, _) = self.catalog().served_by(group)?;
+        // Over quorums each part leaves them out by itself.
+        keyspace
+            .stray()
+            .filter(|_| !crate::quorum::is_leaderless(keyspace.contract.replication))
+            .map(Box::new)
     }
 
     /// Asks each group for its share of a command.
@@ -136,8 +141,8 @@ impl Node {
         self.send_parts(now, id, matches!(spec.run, Run::Write(_)), parts, out);
     }
 
-    /// A step of a tally is answered: it is added to its part, and the next one is asked for. False if keys have changed
-    /// hands since the other parts were asked.
+    /// A step of a tally is answered: it is added to its part, and the next one is asked for. False if keys have
+    /// changed hands since the other parts were asked.
     pub(super) fn tally_on(
         &mut self,
         now: Now,

@@ -2,6 +2,7 @@
 
 use super::{Fences, Keys, Machine, State, Waiters};
 use crate::catalog::{Beside, Catalog, Move, Shared};
+use crate::message::GroupId;
 use crate::restore::Loading;
 use crate::session::Sessions;
 use alloc::collections::BTreeMap;
@@ -94,6 +95,12 @@ enum Header {
         /// All else, as one of the above.
         header: Bytes,
     },
+    /// A catalog in which keys over quorums have changed hands.
+    Imported {
+        imports: BTreeMap<GroupId, u64>,
+        /// All else, as one of the above.
+        header: Bytes,
+    },
 }
 
 wire_enum!(Header, version 1 {
@@ -106,6 +113,7 @@ wire_enum!(Header, version 1 {
     32 => Parted { applied, time, sessions, catalog, beside },
     60 => Awaited { waiters, header },
     70 => Shared { shared, header },
+    71 => Imported { imports, header },
     31 => Moved { applied, time, sessions, fences, removals, loading, moved },
 });
 
@@ -162,14 +170,18 @@ impl Machine {
         }
     }
 
-    /// A header as bytes, with what clients have told the catalog.
+    /// A header as bytes, with what clients have told the catalog, and where keys have come from.
     fn with_shared(&self, header: &Header) -> Vec<u8> {
         let header = wire::encode(header);
-        match self.as_catalog().and_then(Catalog::shared) {
+        let header = match self.as_catalog().and_then(Catalog::shared) {
             None => header,
             Some(shared) => {
                 wire::encode(&Header::Shared { shared: shared.clone(), header: header.into() })
             }
+        };
+        match self.as_catalog().map(Catalog::imports).filter(|it| !it.is_empty()) {
+            None => header,
+            Some(imports) => wire::encode(&Header::Imported { imports, header: header.into() }),
         }
     }
 
@@ -188,7 +200,11 @@ impl Machine {
     /// A state from a snapshot's first chunk, to be completed by [`Machine::load`]. `db` is empty.
     pub fn stage(first: &[u8], db: Db, planted: Planted) -> Result<Machine, WireError> {
         let (mut waiters, mut shared) = (Waiters::default(), Shared::default());
-        let header = match Header::decode(&mut Reader::new(first))? {
+        let (imports, header) = match Header::decode(&mut Reader::new(first))? {
+            Header::Imported { imports, header } => (imports, wire::decode_all(&header)?),
+            header => (BTreeMap::new(), header),
+        };
+        let header = match header {
             Header::Awaited { waiters: some, header } => {
                 waiters = some;
                 wire::decode_all(&header)?
@@ -200,7 +216,7 @@ impl Machine {
             header => header,
         };
         let (applied, time, sessions, mut state) = match header {
-            Header::Awaited { .. } | Header::Shared { .. } => {
+            Header::Awaited { .. } | Header::Shared { .. } | Header::Imported { .. } => {
                 return Err(WireError::Invalid("header within a header"));
             }
             Header::Catalog { applied, time, sessions, mut catalog } => {
@@ -235,7 +251,10 @@ impl Machine {
         };
         match &mut state {
             State::Keyspace(keys) => keys.waiters = waiters,
-            State::Catalog(catalog) => catalog.set_shared(shared),
+            State::Catalog(catalog) => {
+                catalog.set_shared(shared);
+                catalog.set_imports(&imports);
+            }
         }
         Ok(Machine { applied, time, sessions, state, published: Vec::new(), planted })
     }

@@ -11,6 +11,10 @@
 //! | `plan` | a command: what it reads or writes, or why it is refused |
 //! | `owners` | their keys go to other nodes |
 //! | `epochs` | so do registers, from one epoch to the next |
+//! | `handover` | some keys go to another partition: what the catalog's leader asks |
+//! | `slices` | what each node does for that |
+//! | `strays` | what requests have to mind afterwards |
+//! | `survey` | how large and how busy a partition is |
 //! | `leave` | replicas of keyspaces that were dropped |
 //! | `memory` | what they keep counts towards the ceiling |
 //! | `offer` | what becomes of a command, whatever its arguments |
@@ -33,6 +37,7 @@
 mod beaten;
 mod contract;
 mod epochs;
+mod handover;
 mod leave;
 mod memory;
 mod numbers;
@@ -44,6 +49,9 @@ mod run;
 mod served;
 mod session;
 mod show;
+mod slices;
+mod strays;
+mod survey;
 mod unlisted;
 mod walk;
 
@@ -52,6 +60,7 @@ pub(crate) use numbers::Numbers;
 pub(crate) use plan::addressed;
 pub(crate) use served::Logged;
 pub(crate) use session::Sessions;
+pub use slices::{Given, Piece, Question};
 
 use crate::api::{Config, Event};
 use crate::catalog::Served;
@@ -73,6 +82,8 @@ use wire::resp::Args;
 
 /// At most so much is logged between two places of which it is noted how much had been.
 const STRIDE: u64 = 1 << 20;
+/// A node's writes to the registers of one partition, in one life, are counted in so many bits.
+const SEQUENCE_BITS: u32 = 40;
 
 /// A replica of a keyspace over quorums.
 #[derive(Clone, Debug)]
@@ -85,6 +96,10 @@ pub(crate) struct Member {
     weight: u64,
     /// What clients of this node ask of it.
     pub(crate) heat: Heat,
+    /// What they ask, and other replicas.
+    load: Heat,
+    /// The stage of a handover for which it has begun to sweep.
+    swept_for: u64,
 }
 
 /// All of them on this node.
@@ -92,6 +107,10 @@ pub(crate) struct Member {
 pub(crate) struct Quorums {
     pub(crate) members: BTreeMap<GroupId, Box<Member>>,
     unlisted: Unlisted,
+    /// On the catalog's leader, by keyspace.
+    handing: BTreeMap<String, handover::Handing>,
+    /// What the catalog said last of where keys have gone, and since which index.
+    cuts: Option<(Vec<u64>, u64)>,
     effects: Scratches,
     /// The oldest record that each of them needs.
     pins: BTreeSet<(Position, GroupId)>,
@@ -214,6 +233,7 @@ impl Node {
             planted: self.config.planted,
             learner: members.learner,
             leaves: members.leaves,
+            gives: members.gives,
             ..leaderless::Config::new(info.replica, members.owners, members.others)
         }
     }
@@ -222,6 +242,7 @@ impl Node {
         abd::Config {
             id: info.replica,
             life: self.identity.life,
+            sequence: info.group << SEQUENCE_BITS,
             // Those that the keyspace had when this replica was created; newer ones are in its records.
             configuration: abd::Configuration { epoch: 0, owners: info.owners() },
             answers: r.into(),
@@ -241,6 +262,11 @@ impl Node {
         let mut unlisted = core::mem::take(&mut self.quorums.unlisted);
         unlisted.listed(self.catalog());
         self.quorums.unlisted = unlisted;
+        // A newcomer was not asked when keys changed hands: it coordinates by no catalog older than that, ever.
+        let saved = self.save_cuts(out);
+        if self.catalog().register().get(me).is_none() {
+            return;
+        }
         let missing: Vec<Replica> = self
             .catalog()
             .partitions()
@@ -250,6 +276,7 @@ impl Node {
                 !self.quorums.holds(it.group) && !self.damaged.contains_key(&it.group)
             })
             .filter(|(_, it)| !self.moves.gone.contains_key(&it.group))
+            .filter(|(keyspace, _)| saved || keyspace.cut_since().is_none())
             .map(|(keyspace, partition)| {
                 let members = partition.serving().clone();
                 let keyspace = Served { members, ..keyspace.served(partition) };
@@ -292,10 +319,14 @@ impl Node {
             // What the catalog says of its owners may be old by now, and no news.
             self.timers.set(Timer::Move, Some(now.mono + self.config.heartbeat));
         }
+        if self.quorums.cuts.is_none() {
+            self.quorums.cuts = Some((self.cuts(), 0)); // The node starts: so its snapshot says.
+        }
         let id = info.group;
         self.quorums.unlisted.add(&info.keyspace);
         self.timers.set(Timer::Quorum(id), core.deadline());
-        let member = Member { info, core, pinned: None, weight: 0, heat: Heat::default() };
+        let (heat, load) = (Heat::default(), Heat::default());
+        let member = Member { info, core, pinned: None, weight: 0, heat, load, swept_for: 0 };
         self.quorums.members.insert(id, Box::new(member));
         self.quorums.pin(id);
         self.weigh_quorum(id);
@@ -336,8 +367,11 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let Some((id, sender, to, word)) = served::heard(from, content) else { return };
-        let Some(member) = self.quorums.members.get(&id) else { return }; // Not created here yet, or damaged.
+        let Some(member) = self.quorums.members.get_mut(&id) else { return }; // Not created here yet, or damaged.
         if member.info.replica == to && from == sender {
+            if let Some((key, writes)) = word.asks_for().filter(|_| from != to) {
+                member.load.note_key(now, key, writes);
+            }
             self.drive_quorum(now, id, word, out);
             self.settle_quorums(now, out);
             self.open_epoch(now, id, out);

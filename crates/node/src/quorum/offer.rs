@@ -1,8 +1,10 @@
 //! What a keyspace over quorums makes of a command, whatever its arguments: what is refused there, and what KEYSPACE
 //! SHOW lists, by one rule over the one table of commands.
 
+use super::plan::siblings;
 use crate::contract::Replication;
 use data::{Group, Run, Spec};
+use leaderless::Failure;
 use wire::resp::Reply;
 
 /// What becomes of a command.
@@ -93,4 +95,23 @@ pub(super) fn wrong_clock(name: &str, ahead: i64) -> Reply {
          ask another node",
         ahead / 1000
     ))
+}
+
+/// What a client hears if too few replicas answered.
+pub(super) fn sorry(name: &str, key: &[u8], failure: Failure) -> Reply {
+    match failure {
+        // Nothing was written: it is safe to retry, and clients do.
+        Failure::TooFew { have, need } => Reply::err(format!(
+            "CLUSTERDOWN no quorum: of keyspace {name} {have} replicas answered, {need} must"
+        )),
+        Failure::Unknown { have, need } => Reply::err(format!(
+            "UNKNOWN outcome: of keyspace {name} {have} replicas have said that they have the write, {need} must; \
+             it may last or not"
+        )),
+        Failure::Siblings(count) => siblings(key, count),
+        Failure::Behind => Reply::err(format!(
+            "BEHIND keyspace {name}: no replica that answers has seen all that the client has; retry later, \
+             or elsewhere"
+        )),
+    }
 }

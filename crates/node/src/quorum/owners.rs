@@ -29,11 +29,14 @@ impl Node {
         let nodes = self.cluster.nodes.iter().map(|(node, _)| node).chain([self.identity.node]);
         let others =
             nodes.filter(|node| !owners.contains(*node) && learner != Some(*node)).collect();
-        Members { owners, learner, others, leaves: self.is_leaving() }
+        let way = self.catalog().served_by(info.group).and_then(|(it, _)| it.reshard.as_ref());
+        let gives = way.is_some_and(|way| way.from == info.group);
+        Members { owners, learner, others, leaves: self.is_leaving(), gives }
     }
 
     /// The catalog has moved: replicas learn of other owners, and of nodes that have come or gone.
     pub(crate) fn follow_owners(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.rename_quorums();
         let mut newer = Vec::new();
         let versions = self.quorums.members.iter().filter(|(_, it)| it.core.versions().is_some());
         for (id, member) in versions {
@@ -61,6 +64,18 @@ impl Node {
         for (id, members) in changed {
             let word = Word::Versions(Input::Request(Request::Members(members)));
             self.drive_quorum(now, id, word, out);
+        }
+    }
+
+    /// The only partition has the name of its keyspace, one of several has not.
+    fn rename_quorums(&mut self) {
+        let renamed = self.quorums.members.iter().filter_map(|(id, member)| {
+            let name = &self.catalog().partition(*id)?.name;
+            (*name != member.info.keyspace.name).then(|| (*id, name.clone()))
+        });
+        let names: Vec<(GroupId, String)> = renamed.collect();
+        for (id, name) in names {
+            self.quorums.members.entry(id).and_modify(|member| member.info.keyspace.name = name);
         }
     }
 

@@ -22,6 +22,8 @@ pub(super) struct Options {
     pub(super) at_once: Option<usize>,
     pub(super) acks: Option<usize>,
     pub(super) saw: Option<Vec<Dot>>,
+    /// Not said by the client: what ends a context in this partition (`strays`).
+    pub(super) mark: Option<Dot>,
 }
 
 /// A command that can be served.
@@ -185,7 +187,10 @@ impl Plan {
                     known.iter().flat_map(|known| known.standing.values()).collect();
                 all.sort_by_key(|version| version.stamp);
                 let values = all.into_iter().filter_map(|version| version.at(now.wall)).cloned();
-                let context = known.first().map(context).unwrap_or_default();
+                let mut context = known.first().map(context).unwrap_or_default();
+                if let Some(mark) = self.options.mark.filter(|_| context != "-") {
+                    context = format!("{context},{mark:?}");
+                }
                 Reply::Array(
                     [Reply::bulk(context)].into_iter().chain(values.map(Reply::Bulk)).collect(),
                 )

@@ -1,8 +1,8 @@
 //! A batch of commands: each asks the core for each of its keys, and the replies go back together. Commands that
 //! share no key run side by side; those that do, one after the other, in the order in which the client sent them.
 
-use super::offer::{too_few, wrong_clock};
-use super::plan::{Plan, Task, context, inner, is_lww, siblings};
+use super::offer::{sorry, too_few, wrong_clock};
+use super::plan::{Plan, Task, context, inner, is_lww};
 use super::served::{Core, Said, Word};
 use super::{Quorums, register, walk};
 use crate::api::ConnId;
@@ -169,6 +169,10 @@ impl Node {
                 self.send_parts(now, id, write, parts, out);
                 Ok(())
             }
+            Route::Soon => {
+                self.wait_for_catalog(now, id, vec![args]);
+                Ok(())
+            }
             Route::Refused(error) => Err(error),
             _ if !core::mem::take(&mut self.conn(id).fresh) => {
                 self.refresh(now, id, args, out); // This node's catalog may be behind.
@@ -188,8 +192,12 @@ impl Node {
         }
         let Some(op) = self.gateway.ops.get(&number) else { return };
         let (group, operation) = (op.group, op.operation.clone());
+        if let Some(epoch) = self.outdated(group, op.epoch) {
+            return self.resolve(now, number, Outcome::Stale(epoch), out);
+        }
         let member = self.quorums.members.get_mut(&group).expect("it is held here");
         member.heat.note(now, &operation, op.write);
+        member.load.note(now, &operation, op.write);
         self.mark(now, number, None);
         let member = &self.quorums.members[&group];
         let keyspace = &member.info.keyspace;
@@ -202,10 +210,10 @@ impl Node {
             )))
         };
         let registers = matches!(member.core, Core::Registers(_));
-        let numbers = self.numbers_of(number);
+        let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
         let planned = |args: &Args| match registers {
             true => register::plan(args, name),
-            false => Plan::of(args, name, now).map(|plan| plan.with(numbers)),
+            false => Plan::of(args, name, now)?.with(numbers).marked(mark, self.config.planted),
         };
         let full = self.is_quorum_full(group);
         let early = self.level < crate::level::WALK;
@@ -372,7 +380,9 @@ impl Node {
             Output::Read { context, known, holders, age } => {
                 (context, Answer::Known(known, Basis::Standing(holders, age)))
             }
-            Output::Listed { context, next, keys, .. } => (context, Answer::Listed(next, keys)),
+            Output::Listed { context, next, keys, .. } => {
+                (context, Answer::Listed(next, self.without_strays(group, keys)))
+            }
             Output::Written { context, replaced, dot, holders, .. } => {
                 (context, Answer::Written { replaced, basis: Basis::Dot(dot, holders) })
             }
@@ -464,24 +474,5 @@ fn least_acks(contract: &Contract) -> usize {
     match contract.replication {
         Replication::Quorum { w, .. } if contract.staleness.is_some() => w.into(),
         _ => 1,
-    }
-}
-
-/// What a client hears if too few replicas answered.
-fn sorry(name: &str, key: &[u8], failure: Failure) -> Reply {
-    match failure {
-        // Nothing was written: it is safe to retry, and clients do.
-        Failure::TooFew { have, need } => Reply::err(format!(
-            "CLUSTERDOWN no quorum: of keyspace {name} {have} replicas answered, {need} must"
-        )),
-        Failure::Unknown { have, need } => Reply::err(format!(
-            "UNKNOWN outcome: of keyspace {name} {have} replicas have said that they have the write, {need} must; \
-             it may last or not"
-        )),
-        Failure::Siblings(count) => siblings(key, count),
-        Failure::Behind => Reply::err(format!(
-            "BEHIND keyspace {name}: no replica that answers has seen all that the client has; retry later, \
-             or elsewhere"
-        )),
     }
 }

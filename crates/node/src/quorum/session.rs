@@ -114,12 +114,38 @@ impl Node {
 
     /// What a read must not miss.
     pub(super) fn floor_of(&mut self, number: u64, group: GroupId) -> Dots {
-        self.session_of(number, group).map(|(has, session)| session.floor(has)).unwrap_or_default()
+        let Some((has, session)) = self.session_of(number, group) else { return Dots::default() };
+        let floor = session.floor(has);
+        self.with_mark(number, group, floor)
+    }
+
+    /// What a session has met in another partition may have come to this one. All owners have it, who stands in has
+    /// not.
+    fn with_mark(&self, number: u64, group: GroupId, mut dots: Dots) -> Dots {
+        let Some(mark) = self.mark_of(group) else { return dots };
+        let whose = |group| self.catalog().served_by(group).map(|(keyspace, _)| &keyspace.name);
+        // One that is no more may have been merged into this one.
+        let is_kin =
+            |other| other != group && whose(other).is_none_or(|it| Some(it) == whose(group));
+        let mut met = self.met_by(number).into_iter().flatten();
+        if met.any(|(other, it)| it.ranges() > 0 && is_kin(*other))
+            && !self.config.planted.is(Mutant::SessionStaysBehind)
+        {
+            dots.insert(mark);
+        }
+        dots
+    }
+
+    fn met_by(&self, number: u64) -> Option<&BTreeMap<GroupId, Session>> {
+        let Owner::Conn(id, _) = self.gateway.ops.get(&number)?.owner else { return None };
+        self.gateway.conns.get(&id)?.session.as_ref().map(|Sessions::Of { met, .. }| met)
     }
 
     /// What comes before a write.
     pub(super) fn past_of(&mut self, number: u64, group: GroupId) -> Dots {
-        self.session_of(number, group).map(|(has, session)| session.past(has)).unwrap_or_default()
+        let ordered = self.session_of(number, group).filter(|(has, _)| has.are_ordered());
+        let past = ordered.map(|(has, session)| session.past(has));
+        past.map(|past| self.with_mark(number, group, past)).unwrap_or_default()
     }
 
     /// Whether each command must know what the one before it has met.
@@ -135,13 +161,8 @@ impl Node {
 
     /// The partition itself; with the planted bug, the first that the session has met.
     fn noted_as(&self, number: u64, group: GroupId) -> GroupId {
-        let of = |id| self.gateway.conns.get(&id)?.session.as_ref();
-        let session = match self.gateway.ops.get(&number).map(|op| &op.owner) {
-            Some(Owner::Conn(id, _)) if self.config.planted.is(Mutant::SessionAstray) => of(*id),
-            _ => None,
-        };
-        let first = session.and_then(|Sessions::Of { met, .. }| met.keys().next().copied());
-        first.unwrap_or(group)
+        let met = self.met_by(number).filter(|_| self.config.planted.is(Mutant::SessionAstray));
+        met.and_then(|met| met.keys().next().copied()).unwrap_or(group)
     }
 
     /// The core has answered a request of a session.

@@ -49,7 +49,10 @@ impl Unlisted {
         if self.0.is_empty() {
             return None;
         }
-        if let Some(parts) = named_by_pattern(spec, args).and_then(|name| self.0.get(name)) {
+        // Where keys have changed hands only the catalog knows the way; it was saved for that (`slices`).
+        let is_cut = |name| catalog.get(name).is_some_and(|it| it.cut_since().is_some());
+        let parts = |name| self.0.get(name).filter(|_| !is_cut(name));
+        if let Some(parts) = named_by_pattern(spec, args).and_then(parts) {
             let groups: Vec<GroupId> = parts.groups.values().copied().collect();
             let all = groups.len() == parts.scheme.partitions() as usize;
             let to = || share_out(groups, spec).unwrap_or_else(Route::Refused);
@@ -59,7 +62,7 @@ impl Unlisted {
         for at in data::keys(spec, args) {
             let key = args.get(at);
             let name = keyspace_of(key)?;
-            let parts = self.0.get(name)?;
+            let parts = parts(name)?;
             let group = parts.groups.get(&parts.scheme.partition_of(own(name, key)))?;
             places.entry(*group).or_default().push(at);
         }

@@ -18,6 +18,7 @@ use crate::progress::Sending;
 use crate::proposal::{Body, Item, Operation, Outcome, Proposal, Session};
 use crate::replay::Replay;
 use crate::restore::Load;
+use crate::{Given, Piece, Question};
 use placement::Slice;
 use stdx::{Bytes, Duration, Instant, NodeId, Planted, Position, WallClock};
 use storage::TableId;
@@ -262,6 +263,11 @@ fn contents() -> Vec<(&'static str, Content)> {
     let clock = Reading { wall: WallClock(9), sent: Instant(7), heard };
     let (zone, full, free) = ("eu-1".into(), true, false);
     let standing = Standing { leads: 300, delay, slow: true, zone, sending, full, free, clock };
+    let hand = |question| Content::Hand { epoch: 5, ticket: 8, question };
+    let piece = Piece::Versions(vec![(bytes("k"), Vec::new())]);
+    let given =
+        Given { piece, bytes: 1, passed: 2, next: Position(3), last: false, end: Position(4) };
+    let piece = Piece::Registers(vec![(bytes("k"), abd::Version::default())]);
     vec![
         ("raft", Content::Raft { group: 1, from: NodeId(4), to: NodeId(5), message }),
         ("write", Content::Write { group: 1, body: body(Operation::Tick) }),
@@ -287,6 +293,12 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("synced", Content::Synced),
         ("quorum", Content::Quorum { group: 1, from: NodeId(2), to: NodeId(3), message: stored }),
         ("register", Content::Register { group: 1, from: NodeId(2), to: NodeId(3), message: held }),
+        ("drain", hand(Question::Drain)),
+        ("sweep", hand(Question::Sweep(2))),
+        ("give", hand(Question::Give(Position(3)))),
+        ("take", hand(Question::Take { after: 7, piece })),
+        ("forget", hand(Question::Forget(Position(3)))),
+        ("handed", Content::Handed { ticket: 8, given: Some(given) }),
     ]
 }
 
@@ -327,6 +339,10 @@ fn records() -> Vec<(&'static str, Record)> {
         ("chunk", Record::Chunk { group: 1, index: 2, seq: 3, bytes: bytes("chunk") }),
         ("quorum", Record::Quorum { group: 1, record: clock }),
         ("register", Record::Register { group: 1, record: register }),
+        (
+            "forgotten",
+            Record::Register { group: 1, record: abd::Record::Forgotten(vec![bytes("k")]) },
+        ),
     ]
 }
 
@@ -357,6 +373,8 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
     let catalog = || Machine::catalog(founding(), Planted::NONE);
     let several = Change::CreatePure { name: "account".into(), contract: parted() };
     let to_one = Change::Move { name: "default".into(), nodes: vec![NodeId(1)] };
+    let mut imported = founding();
+    imported.set_imports(&[(1, 5)].into());
     vec![
         ("catalog", after(catalog(), Operation::Tick)),
         ("keyspace", after(keyspace(), fence)),
@@ -371,6 +389,7 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
         ("resharding", after(catalog(), cuts().swap_remove(0).1)),
         ("shared", after(catalog(), Operation::Catalog(settings()))),
         ("awaited", after(keyspace(), waits().swap_remove(0).1)),
+        ("imported", after(Machine::catalog(imported, Planted::NONE), Operation::Tick)),
     ]
 }
 

@@ -8,7 +8,10 @@ use alloc::collections::BTreeSet;
 const QUORUM: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2 CONFLICT lww";
 
 /// Founders in these zones.
-fn cluster(zones: &'static [&str], with: fn(Config) -> Config) -> Cluster {
+pub(super) fn cluster(
+    zones: &'static [&str],
+    with: impl Fn(Config) -> Config + 'static,
+) -> Cluster {
     let count = zones.len() as u64;
     let mut cluster = Cluster::new(count, move |n| {
         let members = (1..=count).map(|n| Member { node: NodeId(n), address: address(n) });
@@ -25,7 +28,7 @@ fn held(node: &Node) -> Vec<usize> {
     catalog.nodes().iter().copied().map(on).collect()
 }
 
-fn rests(node: &Node) -> bool {
+pub(super) fn rests(node: &Node) -> bool {
     let catalog = node.catalog();
     let moves = catalog.moves().any(|(_, it)| it.is_underway());
     !moves && !catalog.register().is_balancing() && catalog.reshards().next().is_none()
@@ -33,20 +36,24 @@ fn rests(node: &Node) -> bool {
 
 impl Cluster {
     /// What the first node answers.
-    fn says(&mut self, line: &str) -> String {
-        self.heard[0].clear();
-        self.run(0, line);
-        self.heard[0].trim_end().replace("\r\n", " ")
+    pub(super) fn says(&mut self, line: &str) -> String {
+        self.says_at(0, line)
+    }
+
+    pub(super) fn says_at(&mut self, n: usize, line: &str) -> String {
+        self.heard[n].clear();
+        self.run(n, line);
+        self.heard[n].trim_end().replace("\r\n", " ")
     }
 
     #[track_caller]
-    fn does(&mut self, line: &str) {
+    pub(super) fn does(&mut self, line: &str) {
         let said = self.says(line);
         assert!(said.starts_with("+OK"), "{line}: {said}");
     }
 
     #[track_caller]
-    fn comes_to_rest(&mut self) {
+    pub(super) fn comes_to_rest(&mut self) {
         let rested = (0..600).any(|_| {
             self.pass(200);
             rests(self.core(0))
@@ -54,7 +61,7 @@ impl Cluster {
         assert!(rested, "{:?}", held(self.core(0)));
     }
 
-    fn fill(&mut self, keyspace: &str, keys: usize) {
+    pub(super) fn fill(&mut self, keyspace: &str, keys: usize) {
         let value = "v".repeat(500);
         (0..keys).for_each(|key| self.does(&format!("SET {keyspace}:{key:03} {value}")));
     }
@@ -206,7 +213,7 @@ fn keys_are_listed_and_counted_once_while_a_slow_merge_copies_them() {
 }
 
 /// 2,000 commands a second for two periods of five seconds; each second one for the same key if it is `skewed`.
-fn load(cluster: &mut Cluster, keyspace: &str, skewed: bool) {
+pub(super) fn load(cluster: &mut Cluster, keyspace: &str, skewed: bool) {
     for round in 0..220 {
         let key = |n: u32| if skewed && n % 2 == 1 { 7 } else { (round * 100 + n) * 37 % 1000 };
         let lines: Vec<String> =
@@ -260,7 +267,7 @@ fn a_partition_of_many_steps_is_counted_among_copies() {
     assert!(!rests(cluster.core(0)));
 }
 
-fn holders(cluster: &Cluster, keyspace: &str) -> Vec<BTreeSet<u64>> {
+pub(super) fn holders(cluster: &Cluster, keyspace: &str) -> Vec<BTreeSet<u64>> {
     let partitions = &cluster.core(0).catalog().get(keyspace).unwrap().partitions;
     partitions.iter().map(|it| it.members.iter().map(|(_, node)| node.0).collect()).collect()
 }

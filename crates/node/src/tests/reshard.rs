@@ -167,7 +167,6 @@ fn what_cannot_be_cut_is_refused_by_name() {
     for (line, expected) in [
         ("KEYSPACE SPLIT nowhere AT m", "no such keyspace: nowhere"),
         ("KEYSPACE SPLIT hashed AT m", "keyspace hashed is cut by hash or by name"),
-        ("KEYSPACE SPLIT lock AT m", "keyspace lock is over quorums"),
         ("KEYSPACE ALTER lock ZONE eu", "not-built"),
         ("KEYSPACE MERGE orders AT m", "no partition of keyspace orders begins at `m`"),
         ("KEYSPACE SPLIT orders AT a,b", "`a,b` cannot stand after AT in a contract"),

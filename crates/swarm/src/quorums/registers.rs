@@ -2,6 +2,7 @@
 //! linearizable whatever happens, and whoever keeps the keys; of plain quorums it is not.
 
 use super::cluster::{Cluster, NODES};
+use super::cuts::Cutter;
 use super::{Counts, PATIENCE, says_something};
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, Outcome, Verdict, linearizable};
@@ -32,7 +33,7 @@ fn outcome(text: Option<&str>) -> Outcome<Reply> {
 /// Clients of a keyspace `r`, which `create` declares, under the faults of a seed.
 pub fn record(seed: u64, faults: bool, create: &str, planted: Planted) -> History {
     let mut cluster: Cluster<usize> = Cluster::new(seed, faults, create, planted);
-    clients(&mut cluster, faults, &mut None)
+    clients(&mut cluster, faults, &mut None, &mut None)
 }
 
 /// An operator who has the keys moved, and what came of it.
@@ -70,7 +71,13 @@ impl Operator {
     }
 }
 
-fn clients(cluster: &mut Cluster<usize>, faults: bool, operator: &mut Option<Operator>) -> History {
+fn clients(
+    cluster: &mut Cluster<usize>,
+    faults: bool,
+    operator: &mut Option<Operator>,
+    cutter: &mut Option<Cutter>,
+) -> History {
+    let rounds = if cutter.is_some() { 2_000 } else { 720 };
     let mut history = History::new();
     let moment = |cluster: &Cluster<usize>| cluster.world.now().0;
     let says = |history: &History| {
@@ -89,11 +96,14 @@ fn clients(cluster: &mut Cluster<usize>, faults: bool, operator: &mut Option<Ope
                 known => history.returned(answer.waits, answer.at.0, known),
             }
         }
-        if faults && cluster.prng.chance(1, 60) {
+        if let Some(cutter) = cutter {
+            cutter.operate(cluster, faults);
+        } else if faults && cluster.prng.chance(1, 60) {
             cluster.misfortune();
         }
-        let enough = round == 720 && !faults || round >= 720 && round % 80 == 0 && says(&history);
-        if healed.is_none() && (enough || round == 720 * PATIENCE) {
+        let enough =
+            round == rounds && !faults || round >= rounds && round % 80 == 0 && says(&history);
+        if healed.is_none() && (enough || round == rounds * PATIENCE) {
             healed = Some(round);
             cluster.world.apply(&Fault::HealAll);
         }
@@ -123,6 +133,9 @@ fn clients(cluster: &mut Cluster<usize>, faults: bool, operator: &mut Option<Ope
 fn serves(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), String> {
     cluster.world.apply(&Fault::HealAll);
     cluster.pass(SETTLED);
+    if let Some(way) = cluster.keyspace("r").and_then(|it| it.reshard.as_ref()) {
+        return Err(format!("a handover does not end: {way:?}"));
+    }
     for node in (1..=NODES).map(NodeId) {
         let last = format!("last{node}");
         let set = Command::Set(Bytes::from(last.as_bytes()));
@@ -152,18 +165,30 @@ pub fn registers(
     create: &str,
     planted: Planted,
 ) -> Result<Counts, String> {
+    judged(seed, (faults, false), create, planted)
+}
+
+/// As [`registers`], with `cuts` or without.
+pub(super) fn judged(
+    seed: u64,
+    (faults, cuts): (bool, bool),
+    create: &str,
+    planted: Planted,
+) -> Result<Counts, String> {
     let mut cluster: Cluster<usize> = Cluster::new(seed, faults, create, planted);
     // In every other seed the keys move.
     let moves = faults && seed / 4 % 2 == 1;
     let (epoch, owners, replaced) = (0, NodeSet::new(), 0);
     let mut operator = moves.then_some(Operator { epoch, owners, replaced });
-    let mut history = clients(&mut cluster, faults, &mut operator);
+    let mut cutter = cuts.then(|| Cutter::new("r"));
+    let mut history = clients(&mut cluster, faults, &mut operator, &mut cutter);
     serves(&mut cluster, &mut history)?;
     match linearizable(&Kv, &history, Budget::default()) {
         Verdict::Ok => Ok(Counts::from([
             ("operations", history.len() as u64),
             ("operations answered", history.answered() as u64),
             ("operations overlapping", history.overlapping() as u64),
+            ("handovers", cutter.map_or(0, |cutter| cutter.handovers())),
             ("owners replaced", operator.map_or(0, |operator| operator.replaced)),
         ])),
         Verdict::Violation(violation) => Err(format!("not linearizable: {}", violation.reason)),

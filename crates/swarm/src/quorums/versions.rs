@@ -2,6 +2,7 @@
 //! partition hold the same soon after everything is healed. There are up to eight partitions, by the seed.
 
 use super::cluster::{Cluster, NEWCOMER, NODES};
+use super::cuts::{self, Cutter};
 use super::{Counts, PATIENCE, says_something};
 use clock::Dot;
 use leaderless::Leaderless;
@@ -70,6 +71,7 @@ struct Scan {
 struct Clients {
     cluster: Cluster<Waits>,
     partitions: usize,
+    cutter: Option<Cutter>,
     /// What each node's client last read of a key: what to say, and the numbers it stands for.
     read: BTreeMap<(NodeId, u64), (String, BTreeSet<u64>)>,
     writes: BTreeMap<u64, Wrote>,
@@ -93,6 +95,8 @@ struct Clients {
 impl Clients {
     fn pass(&mut self, span: Duration) {
         self.cluster.pass(span);
+        self.partitions =
+            self.cluster.keyspace("cart").map_or(self.partitions, |it| it.partitions.len());
         for answer in std::mem::take(&mut self.cluster.answers) {
             if matches!(answer.waits, Waits::Scan) {
                 self.scan.waits = false;
@@ -112,8 +116,11 @@ impl Clients {
                 Waits::Scan => self.scanned(&text),
                 Waits::Move => self.moves += u64::from(text.starts_with("+OK")),
                 Waits::Write { number } => {
-                    let acked = text == "+OK" || text.starts_with(':');
-                    self.writes.get_mut(&number).expect("it was asked").acked = acked;
+                    let write = self.writes.get_mut(&number).expect("it was asked");
+                    write.acked = text == "+OK" || text.starts_with(':');
+                    if text.starts_with("-ERR") {
+                        write.saw.clear(); // Refused: it excuses no loss.
+                    }
                 }
             }
         }
@@ -166,7 +173,7 @@ impl Clients {
     }
 
     /// Somebody lays a key that stays, or goes on scanning.
-    fn scan(&mut self, calm: bool) {
+    fn scan(&mut self, calm: bool, scans: bool) {
         let node = NodeId(self.cluster.prng.range(1, NODES));
         if self.cluster.is_busy(node) || calm {
             return;
@@ -177,7 +184,7 @@ impl Clients {
             self.cluster.send(node, &line, Some(Waits::Lay { number }));
             return;
         }
-        if self.scan.waits {
+        if self.scan.waits || !scans {
             return;
         }
         if self.scan.cursor.is_empty() || self.scan.cursor == "0" {
@@ -296,7 +303,8 @@ impl Clients {
                 && cores.iter().all(|core| !core.owes())
         };
         let all = self.replicas();
-        all.len() == self.partitions && all.values().all(equal)
+        let rests = self.cluster.keyspace("cart").is_some_and(|it| it.reshard.is_none());
+        rests && all.len() == self.partitions && all.values().all(equal)
     }
 
     /// Everything mends, and soon all hold the same; how long it took.
@@ -306,7 +314,12 @@ impl Clients {
         while !self.converged() {
             let took = self.cluster.world.now().since(since);
             if took > CONVERGED {
-                return Err(format!("replicas still differ {took:?} after everything was healed"));
+                let way = self.cluster.keyspace("cart").and_then(|it| it.reshard.as_ref());
+                let way =
+                    way.map_or(String::new(), |it| format!("; keys are still {:?}", it.stage));
+                return Err(format!(
+                    "replicas still differ {took:?} after everything was healed{way}"
+                ));
             }
             if tries % 10 == 0 {
                 self.cluster.insist();
@@ -317,13 +330,16 @@ impl Clients {
         Ok(self.cluster.world.now().since(since))
     }
 
-    /// A node that keeps a key, if there is one.
-    fn keeper(&self, key: u64) -> Option<NodeId> {
+    /// A node that keeps a key in the partition that serves it, if there is one.
+    fn keeper(&self, key: &str) -> Option<NodeId> {
         let name = Bytes::from(format!("cart:{key}").into_bytes());
+        let group = self.cluster.keyspace("cart")?.partition_of(&name).group;
         let world = &self.cluster.world;
         let keeps = |node: &NodeId| {
             let mut cores = world.core(*node).into_iter().flat_map(|node| node.quorums());
-            cores.any(|(_, core)| core.is_owner() && !core.look(&name).standing.is_empty())
+            cores.any(|(id, core)| {
+                id == group && core.is_owner() && !core.look(&name).standing.is_empty()
+            })
         };
         world.ids().filter(|node| node.0 <= NODES).find(keeps)
     }
@@ -365,19 +381,21 @@ impl Clients {
 
     /// Clients ask while things go wrong, until it is a run that says something.
     fn live(&mut self, faults: bool, (moves, scans): (bool, bool)) {
+        let (least, most) =
+            if self.cutter.is_some() { (1_500, 1_500) } else { (1_000, 1_000 * PATIENCE) };
         let mut rounds = 0;
-        while rounds < 1_000
-            || faults && rounds < 1_000 * PATIENCE && !says_something(self.operations)
-        {
+        while rounds < least || faults && rounds < most && !says_something(self.operations) {
             rounds += 1;
             let pause = self.cluster.prng.range(1, 8);
             self.pass(Duration::from_millis(pause));
             self.act(!faults);
-            if scans {
-                self.scan(!faults);
+            if scans || self.cutter.is_some() {
+                self.scan(!faults, scans);
             }
             self.look_around();
-            if faults && self.cluster.prng.chance(1, 60) {
+            if let Some(cutter) = &mut self.cutter {
+                cutter.operate(&mut self.cluster, faults);
+            } else if faults && self.cluster.prng.chance(1, 60) {
                 self.cluster.misfortune();
             }
             if moves && self.cluster.prng.chance(1, 100) {
@@ -388,11 +406,14 @@ impl Clients {
 
     /// What is there is what the books say.
     fn judge(&mut self) -> Result<(), String> {
+        if let Some(lost) = self.laid.iter().find(|it| self.keeper(&format!("k{it}")).is_none()) {
+            return Err(format!("cart:k{lost} was acknowledged, and is lost"));
+        }
         for key in 0..KEYS {
             // Messages may still be lost: whoever misses an owner's answer then asks who stands in for it, and that is
             // nobody who has the key any more.
             let anybody = NodeId(self.cluster.prng.range(1, NODES));
-            let (_, standing) = self.look(self.keeper(key).unwrap_or(anybody), key)?;
+            let (_, standing) = self.look(self.keeper(&key.to_string()).unwrap_or(anybody), key)?;
             let of_key = || self.writes.iter().filter(|(_, write)| write.key == key);
             for (number, write) in of_key().filter(|(_, write)| write.acked) {
                 let replaced = of_key().any(|(_, other)| other.saw.contains(number));
@@ -411,7 +432,11 @@ impl Clients {
 }
 
 /// Runs one seed of REPLICATION quorum.
-pub(super) fn versions(seed: u64, faults: bool, planted: Planted) -> Result<Counts, String> {
+pub(super) fn versions(
+    seed: u64,
+    (faults, cuts): (bool, bool),
+    planted: Planted,
+) -> Result<Counts, String> {
     let quorums = QUORUMS[usize::try_from(seed / 4 % 4).expect("few")];
     // Some networks lose nothing by themselves: there, what a read sends has arrived soon.
     let rough = faults && seed.is_multiple_of(2);
@@ -419,13 +444,14 @@ pub(super) fn versions(seed: u64, faults: bool, planted: Planted) -> Result<Coun
     // Where reads and writes overlap, and owners stay.
     let scans = quorums.contains("STRICT") && !moves;
     let partitions = if (seed / 2).is_multiple_of(2) { 1 } else { 2 + seed / 8 % 7 };
-    let create = format!(
-        "KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum {quorums} PARTITIONS {partitions}"
-    );
+    let scheme = if cuts { cuts::scheme(seed).into() } else { format!("PARTITIONS {partitions}") };
+    let create =
+        format!("KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum {quorums} {scheme}");
     let cluster = Cluster::new(seed, rough, &create, planted);
     let mut clients = Clients {
         cluster,
         partitions: usize::try_from(partitions).expect("few"),
+        cutter: cuts.then(|| Cutter::new("cart")),
         read: BTreeMap::new(),
         writes: BTreeMap::new(),
         // While owners change, quorums need not meet.
@@ -441,7 +467,7 @@ pub(super) fn versions(seed: u64, faults: bool, planted: Planted) -> Result<Coun
     };
     clients.live(faults, (moves, scans));
     clients.cluster.world.apply(&Fault::HealAll);
-    if !rough && !moves && quorums.contains("R=3") {
+    if !rough && !moves && !cuts && quorums.contains("R=3") {
         clients.repaired()?;
     }
     let took = clients.heal()?;
@@ -454,7 +480,8 @@ pub(super) fn versions(seed: u64, faults: bool, planted: Planted) -> Result<Coun
         ("operations", operations),
         ("operations answered", answered),
         ("operations overlapping", overlapping),
-        ("partitions", partitions),
+        ("partitions", clients.partitions as u64),
+        ("handovers", clients.cutter.map_or(0, |cutter| cutter.handovers())),
         ("scans", clients.scans),
         ("newcomers", u64::from(clients.cluster.world.is_up(NEWCOMER))),
         ("owners replaced", clients.moves),

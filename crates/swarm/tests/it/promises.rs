@@ -27,6 +27,31 @@ fn promises_over_quorums_are_kept() {
 }
 
 #[test]
+fn promises_over_quorums_are_kept_while_keys_change_hands() {
+    let sum = keeps(72..88);
+    assert!(sum["handovers"] > 60 && sum["owners replaced"] > 0, "{sum:#?}");
+}
+
+/// Some need no fault, only somebody who splits: so they have no place in the table below.
+#[test]
+fn bugs_of_handing_over_between_quorums_are_found() {
+    for (mutant, kind, first) in [
+        (Mutant::HandOverEarly, Kind::CutVersions, 0),
+        (Mutant::HandOverEarly, Kind::CutRegisters, 0),
+        (Mutant::ForgetCut, Kind::CutVersions, 0),
+        (Mutant::ForeignContext, Kind::CutVersions, 0),
+        (Mutant::HandOverOpen, Kind::CutRegisters, 0),
+        (Mutant::HandOverUnswept, Kind::CutVersions, 0),
+    ] {
+        let found =
+            (first..first + SEEDS).find_map(|seed| Some((seed, fails(mutant, kind, seed, true)?)));
+        println!("{mutant:?}, {kind:?}: {found:?}");
+        let (seed, _) = found.unwrap_or_else(|| panic!("{mutant:?} hides in all of {SEEDS} seeds"));
+        assert_eq!(run_as(kind, seed, true, Planted::NONE).err(), None, "without {mutant:?}");
+    }
+}
+
+#[test]
 #[ignore = "minutes: before keyspaces over quorums are changed"]
 fn promises_over_quorums_are_kept_in_five_hundred_seeds() {
     keeps(0..500);
