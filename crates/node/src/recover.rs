@@ -318,6 +318,9 @@ impl Node {
         for (id, found) in found {
             self.revive(now, id, found);
         }
+        if self.groups.contains_key(&CATALOG_GROUP) {
+            self.gateway.notified = self.catalog().notified(); // No entry need follow its snapshot.
+        }
         self.listen_on(now);
         self.place_leaders_on(now);
         self.gossip_on(now);

@@ -315,7 +315,7 @@ impl Node {
             }
             _ => panic!("{} is no keyspace over quorums", info.keyspace.name),
         };
-        if core.registers().is_some() {
+        if core.versions().is_none_or(|core| core.members().learner.is_some()) {
             // What the catalog says of its owners may be old by now, and no news.
             self.timers.set(Timer::Move, Some(now.mono + self.config.heartbeat));
         }

@@ -215,3 +215,17 @@ fn a_node_that_fails_between_holds_up_nobody_for_long() {
         assert_eq!((cluster.found(), &*cluster.says("GET q:new")), (100, "$9 meanwhile"));
     }
 }
+
+/// As seed 602 of a campaign found: a node whose snapshot has all of the catalog hears of no change after its start.
+#[test]
+fn a_node_goes_by_a_catalog_that_is_all_in_its_snapshot() {
+    let mut cluster = filled(STRICT, |it| it);
+    cluster.does("CONFIG SET notify-keyspace-events KEA");
+    cluster.cuts("SPLIT q AT 050");
+    cluster.does("KEYSPACE MOVE q/0 TO 2,3,5");
+    cluster.pass(300);
+    cluster.crash(4);
+    cluster.start(4);
+    assert!(cluster.core(4).gateway.notified == cluster.core(0).gateway.notified);
+    cluster.comes_to_rest();
+}

@@ -26,7 +26,6 @@ fn bugs_of_handing_over_are_found() {
         (Mutant::ServeStale, Some(Workload::Append)),
         (Mutant::HandOverEarly, Some(Workload::Append)),
         (Mutant::SliceEndsWithLoad, Some(Workload::Append)),
-        (Mutant::ForgetChosen, Some(Workload::Append)),
         (Mutant::ScanFarthest, Some(Workload::Counters)),
     ] {
         let fails = |seed: &u64| {

@@ -42,6 +42,8 @@ struct Trial {
     nodes: u64,
     /// Whether keys go to other owners, and nodes crash and come back.
     restless: bool,
+    /// Whether partitions are split and merged.
+    cuts: bool,
     prng: Prng,
     conns: u64,
     calls: BTreeMap<(NodeId, ConnId), Call>,
@@ -59,6 +61,8 @@ struct Seen {
     /// Owners replaced.
     moves: usize,
     crashes: usize,
+    /// Partitions that were split off.
+    splits: u64,
 }
 
 impl Trial {
@@ -72,6 +76,7 @@ impl Trial {
             world: World::new(seed, config, Nodes::new(nodes, planted)),
             nodes,
             restless: false,
+            cuts: false,
             prng: Prng::new(seed),
             conns: 0,
             calls: BTreeMap::new(),
@@ -222,6 +227,12 @@ impl Trial {
             if self.restless && self.prng.chance(1, 20) {
                 self.stir();
             }
+            if self.cuts && self.prng.chance(1, 5) {
+                let (verb, at) = (*self.prng.pick(&["SPLIT", "MERGE"]), self.prng.range(1, 2));
+                self.send(NodeId(1), &[&format!("KEYSPACE {verb} k AT {at}")]);
+                let newest = self.world.core(NodeId(1)).and_then(|core| core.quorums().last());
+                self.seen.splits = self.seen.splits.max(newest.map_or(0, |(group, _)| group - 2));
+            }
             if self.prng.chance(1, 80) {
                 let alone = NodeId(self.prng.range(1, self.nodes));
                 let cut = Fault::Isolate([alone].into_iter().collect());
@@ -327,4 +338,21 @@ fn a_session_outlives_owners_and_restarts() {
     }
     println!("{calls} calls, {moves} owners replaced, {crashes} crashes");
     assert!(calls > 1_000 && moves > 10 && crashes > 10, "{calls} {moves} {crashes}");
+}
+
+/// Nor does it name keys: it goes on when they are in another partition, whoever stands in for its owners.
+#[test]
+fn a_session_outlives_splits_and_merges() {
+    let create = CREATE.replace("PARTIAL", "SLOPPY");
+    let mut splits = 0;
+    for seed in 0..16 {
+        let trial = Trial::of(seed, (5, &create), "ryw mr", Planted::NONE);
+        let (history, seen) = Trial { cuts: true, ..trial }.run();
+        for level in [Level::ReadYourWrites, Level::MonotonicReads] {
+            let judgement = session::judge(&history, level, &mut Budget::default());
+            assert_eq!(judgement, Judgement::Holds, "{level:?}, seed {seed}");
+        }
+        splits += seen.splits;
+    }
+    assert!(splits > 32, "{splits}");
 }
