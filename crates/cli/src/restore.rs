@@ -155,8 +155,10 @@ impl Target<'_> {
         if !names.iter().any(|known| known == name) && name != "default" {
             let mut words = vec!["ATOLL", "RESTORE", "CREATE", name];
             words.extend(contract.split_whitespace());
-            self.client.ask(&words)?;
-            return Ok(true);
+            match self.client.ask(&words) {
+                Err(why) if why.contains("exists already") => {} // It is not listed while it is being declared.
+                created => return created.map(|_| true),
+            }
         }
         if self.is_being_restored(name)? {
             out::line(format_args!("keyspace {name} is being restored already: going on"));

@@ -170,5 +170,7 @@ fn a_restore_that_is_cut_off_goes_on() {
     assert!(seen == value(7) || seen.contains("TRYAGAIN"), "{seen}");
     let (done, said) = restore(&new, 2, &dir, &[]);
     assert!(done || said.contains("exists already"), "{said}");
+    let shown = new.client(1).text("KEYSPACE SHOW account");
+    assert!(shown.contains("state active"), "{said}: {shown}");
     holds(&mut new.client(1));
 }
