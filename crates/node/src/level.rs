@@ -18,7 +18,7 @@
 //! | 4 | scripts are replicated as effects, publish, and are checked call by call; replicas are placed by zone and |
 //! | | weight, and spread when a node joins; nodes tell each other who is there, and what they hold |
 //! | 5 | partitions on disk or over quorums are split, merged and placed; long collections go in parts; |
-//! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes |
+//! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes; who stays keeps what was on its way |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -115,6 +115,8 @@ pub(crate) const PARTS: u16 = 5;
 pub(crate) const TALLY: u16 = 5;
 /// And another N goes by zones, weights and who is up; partitions of more than seven replicas move.
 pub(crate) const RESIZE: u16 = 5;
+/// And a node that stays after all keeps what is on its way from it.
+pub(crate) const STAY: u16 = 5;
 /// From this level on a batch says whose scripts it has.
 pub(crate) const CALLERS: u16 = 4;
 /// And everything that is said of users.

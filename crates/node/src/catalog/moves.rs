@@ -251,6 +251,16 @@ impl Catalog {
         !registers || self.level() >= MOVE_REGISTERS.0
     }
 
+    /// A node stays after all. Nobody would watch what is on its way from it any more, should its target be lost.
+    pub(super) fn recall_moves_from(&mut self, node: NodeId) {
+        let has = |places: &[(NodeId, NodeId)]| places.iter().any(|(_, at)| *at == node);
+        let away = self.moves().filter(|(_, it)| it.is_underway() && has(&it.from) && !has(&it.to));
+        let names: Vec<String> = away.map(|(partition, _)| partition.name.clone()).collect();
+        if self.level >= crate::level::STAY {
+            names.iter().for_each(|name| _ = self.recall_move(name));
+        }
+    }
+
     /// Wants a move given up.
     pub(super) fn recall_move(&mut self, name: &str) -> Changed {
         let mut recalled = false;

@@ -378,7 +378,10 @@ impl Catalog {
             }
             NodeChange::Leave { node, heir } => self.leave(node, heir),
             NodeChange::Stay { node } => match self.register.get(node).map(|it| it.standing) {
-                Some(Standing::Leaving { .. }) => self.register.set(node, Standing::Member),
+                Some(Standing::Leaving { .. }) => {
+                    self.recall_moves_from(node);
+                    self.register.set(node, Standing::Member)
+                }
                 _ => Changed::Refused(format!("node {node} is not about to leave")),
             },
             NodeChange::Strike { node } => self.strike(node),

@@ -347,8 +347,11 @@ impl Node {
             if later || self.gateway.declarations.contains_key(&name) {
                 continue;
             }
-            let all = catalog.partitions().filter(|(keyspace, _)| match drops {
-                true => keyspace.name == name && !is_leaderless(keyspace.contract.replication),
+            // Over quorums there is no log to close, and no key with the prefix of another (`route`).
+            let led =
+                catalog.partitions().filter(|(it, _)| !is_leaderless(it.contract.replication));
+            let all = led.filter(|(keyspace, _)| match drops {
+                true => keyspace.name == name,
                 false => keyspace.active && !catalog.is_pure(&keyspace.name),
             });
             let groups = all.map(|(k, partition)| (partition.group, k.name.clone())).collect();

@@ -153,7 +153,7 @@ impl Node {
         }
         // Who is down, or damaged, may never answer; and no owner is replaced before this is over.
         let is_stuck = !it.open.is_empty() && now.mono > it.asked + patience * STUCK;
-        if is_stuck && !clears && self.catalog().leaving().is_some() {
+        if (is_stuck || it.failures > 0) && !clears && self.catalog().leaving().is_some() {
             return Some(Change::Cut { name: name.into(), cut: Cut::Cancel });
         }
         // What such an owner keeps, nobody is shown.
@@ -288,7 +288,9 @@ impl Node {
         let cursor = it.cursors.entry(from).or_insert((Position(0), end));
         if cursor.0 < cursor.1 {
             (it.copied, it.passed) = (it.copied + bytes, it.passed + passed);
-            self.sent(now, bytes as usize);
+            let takers =
+                self.catalog().get(name).map_or(1, |it| it.contract.replication.replicas());
+            self.sent(now, bytes as usize * usize::from(takers));
         }
         cursor.0 = next;
         if !last {

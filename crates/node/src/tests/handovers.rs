@@ -19,7 +19,7 @@ fn filled(contract: &str, with: impl Fn(Config) -> Config + 'static) -> Cluster 
 
 /// Half of the keys take more than ten seconds.
 fn slow(config: Config) -> Config {
-    Config { transfer_rate: 2_000, ..config }
+    Config { transfer_rate: 6_000, ..config }
 }
 
 /// Whether `holds` without the bug, and not with it.
@@ -228,4 +228,13 @@ fn a_node_goes_by_a_catalog_that_is_all_in_its_snapshot() {
     cluster.start(4);
     assert!(cluster.core(4).gateway.notified == cluster.core(0).gateway.notified);
     cluster.comes_to_rest();
+}
+
+#[test]
+fn default_over_quorums_is_split_and_lets_others_be_declared() {
+    let contract = crate::contract::parse(&[STRICT], 5).ok();
+    let mut cluster = filled(ABD, move |it| Config { default_contract: contract.clone(), ..it });
+    cluster.does("SET z 1");
+    cluster.cuts("SPLIT default AT m");
+    assert_eq!((holders(&cluster, "default").len(), &*cluster.says("GET z")), (2, "$1 1"));
 }

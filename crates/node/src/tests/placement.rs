@@ -316,3 +316,20 @@ fn registers_move_no_faster_than_allowed() {
     cluster.comes_to_rest();
     assert_eq!(cluster.says("GET lock:000"), "$3 new");
 }
+
+/// As seed 3571 of a campaign found: the move waited for ever, and all others behind it.
+#[test]
+fn a_node_that_stays_keeps_what_was_on_its_way_to_a_lost_one() {
+    let mut cluster = cluster(&[""; 4], |config| Config { rebalance: false, ..config });
+    cluster.does("NODE DECOMMISSION 2");
+    for _ in 0..10_000 {
+        if rests(cluster.core(0)) {
+            cluster.pass(1);
+        }
+    }
+    assert!(!rests(cluster.core(0)), "nothing moves");
+    cluster.crash(3);
+    cluster.does("NODE DECOMMISSION 2 CANCEL");
+    cluster.comes_to_rest();
+    assert_eq!(holders(&cluster, "default"), [BTreeSet::from([1, 2, 3])]);
+}
