@@ -281,6 +281,8 @@ pub enum Mutant {
     HandOverUnswept,
     /// node: it says that it sends nothing to a slice any more, though a restart would forget that.
     ForgetCut,
+    /// node: a new owner says that it has a piece before that is durable.
+    HandedBeforeSync,
     /// leaderless: tombstones are buried while keys are copied.
     BuryWhileGiving,
     /// node: a context of one partition is believed in another.

@@ -1,7 +1,7 @@
 //! Whether enough nodes are up for a step of placement. Without them it would wait for ever, or stop its keyspace.
 
 use super::plan::Able;
-use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned, Standing};
+use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned};
 use crate::contract::Replication;
 use crate::quorum::is_leaderless;
 use protocol::quorum::majority;
@@ -72,12 +72,6 @@ impl Catalog {
         Ok(begun)
     }
 
-    /// A node that is to leave, if there is one.
-    pub(crate) fn leaving(&self) -> Option<NodeId> {
-        let mut all = self.register.iter();
-        all.find(|(_, it)| matches!(it.standing, Standing::Leaving { .. })).map(|(node, _)| node)
-    }
-
     /// Over quorums every node has to promise something, and not every contract holds across partitions.
     fn foresee_handover(&self, keyspace: &Keyspace, up: Able<'_>) -> Result<(), String> {
         let contract = keyspace.reshard.as_ref().map(|it| &it.contract);
@@ -90,7 +84,7 @@ impl Catalog {
                 "keyspace {name} would not keep its promise in several partitions: {error}"
             ));
         }
-        if let Some(node) = self.leaving() {
+        if let Some(node) = self.register.leaving().next() {
             return Err(format!(
                 "keyspace {name} is over quorums, so every node takes part: node {node} is leaving"
             ));

@@ -120,8 +120,11 @@ impl Node {
             .is_none()
             .then(|| self.go_on_handing(now, (name, &way), &mut it, out))
             .flatten();
-        if change.is_some() {
-            it.open.clear();
+        if let Some(change) = &change {
+            if !matches!(change, Change::Resharded { .. }) {
+                // Given up, whatever the catalog answers: open questions must never pass for answered.
+                it = Handing { failures: it.failures, ..Handing::default() };
+            }
             it.request = Some(self.gateway.next + 1); // The answer may come before the number is known here.
         }
         self.quorums.handing.insert(name.into(), it);
@@ -153,7 +156,10 @@ impl Node {
         }
         // Who is down, or damaged, may never answer; and no owner is replaced before this is over.
         let is_stuck = !it.open.is_empty() && now.mono > it.asked + patience * STUCK;
-        if (is_stuck || it.failures > 0) && !clears && self.catalog().leaving().is_some() {
+        if (is_stuck || it.failures > 0)
+            && !clears
+            && self.catalog().register().leaving().next().is_some()
+        {
             return Some(Change::Cut { name: name.into(), cut: Cut::Cancel });
         }
         // What such an owner keeps, nobody is shown.

@@ -190,6 +190,10 @@ impl Node {
             Question::Forget(at) => self.forget_slice(now, (&name, &way), at, out),
         };
         if let Some(given) = answer {
+            if self.config.planted.is(Mutant::HandedBeforeSync) {
+                // Early: the planted bug.
+                return out.send_early(from, self.packet(Content::Handed { ticket, given }));
+            }
             // A promise says which records it rests on.
             let vouched = self.vouching.upto(out.reached());
             out.send(from, Packet { vouched, ..self.packet(Content::Handed { ticket, given }) });

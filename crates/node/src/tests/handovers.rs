@@ -238,3 +238,24 @@ fn default_over_quorums_is_split_and_lets_others_be_declared() {
     cluster.cuts("SPLIT default AT m");
     assert_eq!((holders(&cluster, "default").len(), &*cluster.says("GET z")), (2, "$1 1"));
 }
+
+#[test]
+fn a_copy_goes_on_from_what_a_new_owner_had_on_disk() {
+    let is_whole = |planted, before: u32| {
+        let alone = "CONSISTENCY eventual REPLICATION quorum N=1 R=1 W=1";
+        let mut cluster = filled(alone, move |it| Config { planted, ..slow(it) });
+        (0..before).for_each(|n| cluster.does(&format!("KEYSPACE CREATE other{n}")));
+        cluster.does("KEYSPACE SPLIT q AT 010");
+        cluster.pass(2_000);
+        let taker = *holders(&cluster, "q")[1].first().unwrap() as usize - 1;
+        cluster.delays[taker] = 10_000;
+        cluster.pass(2_000);
+        cluster.crash(taker);
+        cluster.delays[taker] = 0;
+        cluster.start(taker);
+        cluster.comes_to_rest();
+        cluster.found() == 100
+    };
+    // Each keyspace before it makes another node take the keys: if that one leads the catalog, all begins anew.
+    finds(Mutant::HandedBeforeSync, |planted| (0..3).all(|before| is_whole(planted, before)));
+}

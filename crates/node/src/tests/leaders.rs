@@ -18,7 +18,7 @@ pub(super) struct Cluster {
     /// The write under way at each node, and when it ends.
     writes: Vec<Option<(u64, Batch)>>,
     /// How long each disk takes, in milliseconds.
-    delays: Vec<u64>,
+    pub(super) delays: Vec<u64>,
     /// In milliseconds.
     now: u64,
     answers: usize,

@@ -136,7 +136,15 @@ impl<W> Cluster<W> {
         };
         cluster.pass(Duration::from_secs(3));
         let declared = cluster.ask(NodeId(1), create);
-        assert_eq!(declared.as_deref(), Some("+OK"), "{create}");
+        // On a rough network the outcome may be unknown: it is asked again until it is there.
+        let is_there = |said: Option<String>| {
+            said.is_some_and(|it| it == "+OK" || it.contains("exists already"))
+        };
+        let again = |_| {
+            cluster.pass(PATIENCE);
+            is_there(cluster.ask(NodeId(1), create))
+        };
+        assert!(is_there(declared.clone()) || (0..3).any(again), "{create}: {declared:?}");
         cluster.pass(Duration::from_secs(1));
         cluster
     }
