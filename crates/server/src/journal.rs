@@ -31,7 +31,7 @@ pub(crate) trait Journal: Send + 'static {
 }
 
 /// Without a write for so long nobody is kept waiting by what is prepared for later.
-const IDLE: Duration = Duration::from_millis(5);
+const IDLE: Duration = Duration::from_millis(20);
 
 impl<D: Disk + Send + 'static> Journal for Log<D> {
     fn write(&mut self, batch: &Batch) -> Result<(), String> {

@@ -22,6 +22,8 @@ use wire::Batch;
 pub struct LogConfig {
     /// The size of a segment file; rounded up to whole sectors.
     pub segment_bytes: u64,
+    /// How many zeros are written at once: a commit never waits for more.
+    pub piece_bytes: u64,
     /// How many segments are written with zeros ahead of their use, while there is time: the rest of the log as long
     /// as it gets between two snapshots, so that a burst of writes finds it ready.
     pub ahead: usize,
@@ -31,7 +33,12 @@ pub struct LogConfig {
 
 impl Default for LogConfig {
     fn default() -> LogConfig {
-        LogConfig { segment_bytes: 32 << 20, ahead: 1, planted: Planted::NONE }
+        LogConfig {
+            segment_bytes: 32 << 20,
+            piece_bytes: 1 << 20,
+            ahead: 1,
+            planted: Planted::NONE,
+        }
     }
 }
 
@@ -260,10 +267,10 @@ impl<D: Disk> Log<D> {
         self.dirty.clear();
         self.durable = self.next;
         let safe = self.claimed[0];
-        while self.segments.len() > 1 && self.segments[0].end <= safe {
-            let released = self.segments.pop_front().expect("longer than one");
-            self.slots.give_back(&mut self.disk, &released)?;
-        }
+        let closed = self.segments.iter().take(self.segments.len().saturating_sub(1));
+        let released = closed.take_while(|segment| segment.end <= safe).count();
+        let in_use = self.segments.len() - released;
+        self.slots.give_back(&mut self.disk, self.segments.drain(..released), in_use)?;
         assert!(self.claimed[1] <= self.durable, "released what is not durable");
         Ok(())
     }
@@ -285,9 +292,12 @@ impl<D: Disk> Log<D> {
         result
     }
 
-    /// Whether the next segment is not ready: [`Log::maintain`] should not wait for an idle moment.
+    /// Whether the next segment would not be ready in time: [`Log::maintain`] should not wait for an idle moment. Not
+    /// after a large batch, for which growing a file costs less than writing it twice.
     pub fn is_short(&self) -> bool {
-        self.slots.is_short()
+        const LARGE: usize = 64 << 10;
+        let used = self.segments.back().map_or(0, |last| last.used);
+        self.buffer.len() < LARGE && self.slots.is_short(used)
     }
 
     /// The position the next batch must begin with.

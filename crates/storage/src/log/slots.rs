@@ -6,8 +6,6 @@ use super::{LogConfig, LogError, layout};
 use crate::Disk;
 use stdx::{Mutant, Planted, Position};
 
-/// The largest piece of zeros written at once, so that a commit never waits for more.
-const PIECE: u64 = 1 << 20;
 /// So many ready slots are kept in any case; more only if they would be prepared again.
 const SPARES: usize = 2;
 
@@ -28,7 +26,10 @@ pub(super) struct Segment {
 #[derive(Clone, Debug)]
 pub(super) struct Slots {
     segment_bytes: u64,
+    piece_bytes: u64,
     ahead: usize,
+    /// So many are kept ready at most.
+    spares: usize,
     highest: u32,
     ready: Vec<u32>,
     /// The slot that is being written with zeros, and how far.
@@ -68,7 +69,9 @@ impl Slots {
     pub(super) fn new(config: LogConfig) -> Slots {
         Slots {
             segment_bytes: layout::padded(config.segment_bytes.max(layout::SECTOR)),
+            piece_bytes: layout::padded(config.piece_bytes.max(layout::SECTOR)),
             ahead: config.ahead.max(1),
+            spares: SPARES.max(config.ahead),
             highest: 0,
             ready: Vec::new(),
             filling: None,
@@ -93,7 +96,7 @@ impl Slots {
         slot: u32,
         len: u64,
     ) -> Result<(), LogError> {
-        if len == self.segment_bytes && self.ready.len() < SPARES.max(self.ahead) {
+        if len == self.segment_bytes && self.ready.len() < self.spares {
             self.ready.push(slot);
         } else {
             disk.remove(&name(slot))?;
@@ -102,20 +105,22 @@ impl Slots {
         Ok(())
     }
 
-    /// A slot for a segment of at least `size` bytes, made on the spot if none is ready.
+    /// A slot for a segment of at least `size` bytes. If none is ready, its file grows with what is appended: no
+    /// commit waits for a whole segment of zeros.
     pub(super) fn take<D: Disk>(&mut self, disk: &mut D, size: u64) -> Result<u32, LogError> {
         if size > self.segment_bytes {
             self.folder_dirty = true;
             self.highest += 1;
             return Ok(self.highest);
         }
-        while self.ready.is_empty() {
+        if self.ready.is_empty() {
             self.prepare(disk)?;
         }
-        Ok(self.ready.remove(0))
+        let begun = self.filling.take_if(|_| self.ready.is_empty());
+        Ok(begun.map_or_else(|| self.ready.remove(0), |(slot, _)| slot))
     }
 
-    /// Writes and syncs at most [`PIECE`] zeros ahead; true if there is more to do.
+    /// Writes and syncs one piece of zeros ahead; true if there is more to do.
     pub(super) fn prepare<D: Disk>(&mut self, disk: &mut D) -> Result<bool, LogError> {
         if self.filling.is_none() && self.ready.len() >= self.ahead {
             return Ok(false);
@@ -124,7 +129,7 @@ impl Slots {
             self.highest += 1;
             (self.highest, 0)
         });
-        let len = (self.segment_bytes - done).min(PIECE);
+        let len = (self.segment_bytes - done).min(self.piece_bytes);
         let mut zeros = Vec::new();
         let skip = layout::aligned(&mut zeros, len);
         zeros.resize(skip + usize::try_from(len).expect("a piece is small"), 0);
@@ -142,19 +147,25 @@ impl Slots {
         Ok(self.ready.len() < self.ahead)
     }
 
-    /// Whether no slot is ready.
-    pub(super) fn is_short(&self) -> bool {
-        self.ready.is_empty()
+    /// Whether no slot is ready, and the next has fewer zeros than the one in use has `used` bytes.
+    pub(super) fn is_short(&self, used: u64) -> bool {
+        self.ready.is_empty() && self.filling.is_none_or(|(_, done)| done < used)
     }
 
-    /// Recycles a released segment, or removes it if its size is its own or there are enough.
+    /// Recycles released segments, but for those whose size is their own or that are too many. A log grows again by
+    /// about what a snapshot has released: so many are kept, or all of it would be written twice, zeros first. Not many
+    /// more than are `in_use`, though: then it was a keyspace that is gone.
     pub(super) fn give_back<D: Disk>(
         &mut self,
         disk: &mut D,
-        segment: &Segment,
+        mut released: impl ExactSizeIterator<Item = Segment>,
+        in_use: usize,
     ) -> Result<(), LogError> {
-        assert!(!self.ready.contains(&segment.slot), "a slot is ready or in use, never both");
-        self.found_unused(disk, segment.slot, segment.size)
+        self.spares = (released.len() + 1).min(self.ahead + 4 * in_use).max(SPARES.max(self.ahead));
+        released.try_for_each(|segment| {
+            assert!(!self.ready.contains(&segment.slot), "a slot is ready or in use, never both");
+            self.found_unused(disk, segment.slot, segment.size)
+        })
     }
 
     /// Makes the names of new files durable, if there are any.

@@ -85,7 +85,9 @@ fn live(prng: &mut Prng, log: &mut Log<Shared>, model: &mut Model, segment: u64,
 fn run(seed: u64, planted: Planted, seen: &mut Seen) -> Result<(), String> {
     let mut prng = Prng::new(seed);
     let segment = 512 * prng.range(3, 16);
-    let config = LogConfig { planted, ..config(segment) };
+    // With small pieces, segments are often begun before they are whole.
+    let piece_bytes = if seed.is_multiple_of(2) { segment } else { 1024 };
+    let config = LogConfig { planted, piece_bytes, ..config(segment) };
     let shared = Shared::new(SimDisk::new());
     let mut model = Model::default();
     for life in 0..6 {

@@ -3,7 +3,7 @@
 use crate::support::{Record, Shared, batch, config, open, records_of};
 use sim::disk::{Fault, SimDisk};
 use stdx::{Position, Prng};
-use storage::{Disk, Log, LogError};
+use storage::{Disk, Log, LogConfig, LogError};
 use wire::Batch;
 
 fn append(log: &mut Log<SimDisk>, prng: &mut Prng, len: u64) -> Vec<Record> {
@@ -203,4 +203,35 @@ fn other_files_and_garbage_are_left_alone() {
         assert_eq!(found, all);
         assert_eq!(log.disk().content("node.toml"), Some(garbage.to_vec()));
     }
+}
+
+#[test]
+fn an_append_never_waits_for_a_whole_segment_of_zeros() {
+    let (mut prng, config) = (Prng::new(3), LogConfig { piece_bytes: 1024, ..config(16 << 10) });
+    let mut log = Log::open(SimDisk::new(), config).unwrap().0;
+    let size =
+        |log: &mut Log<SimDisk>| log.disk_mut().list().unwrap().iter().map(|it| it.1).sum::<u64>();
+    let mut all = Vec::new();
+    while log.segments() < 4 {
+        let before = size(&mut log);
+        all.extend(append(&mut log, &mut prng, 100));
+        log.sync().unwrap();
+        assert!(size(&mut log) - before <= 1024);
+    }
+    assert_eq!(open(log.into_disk(), config).unwrap().2, all);
+}
+
+#[test]
+fn a_log_that_snapshots_cut_again_and_again_needs_no_new_files() {
+    let mut prng = Prng::new(4);
+    let mut log = Log::open(SimDisk::new(), config(4096)).unwrap().0;
+    for _ in 0..10 {
+        for _ in 0..100 {
+            append(&mut log, &mut prng, 100);
+            log.sync().unwrap();
+        }
+        log.release(Position(log.next().0 - 60));
+    }
+    let files = log.disk_mut().list().unwrap();
+    assert!(*files.last().unwrap().0 < *"wal-000025", "125 segments were written: {files:?}");
 }
