@@ -117,6 +117,16 @@ impl Words {
 }
 
 impl Args {
+    /// Appends the argument at `place` of the bytes that it shares.
+    pub(super) fn point(&mut self, place: Range<usize>) {
+        self.places.push((short(place.start), short(place.len())));
+    }
+
+    /// A command without arguments yet, which will [`Args::point`] into `shared`.
+    pub(super) fn within(shared: &Bytes) -> Args {
+        Args { shared: Bytes::clone(shared), places: Places::default() }
+    }
+
     /// Appends one argument, for commands made by hand: each call copies the command. Panics past 4 GiB.
     pub fn push(&mut self, arg: &[u8]) {
         *self = self.iter().chain([arg]).collect();

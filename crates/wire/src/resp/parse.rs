@@ -5,6 +5,7 @@ use super::{Args, Reply, inline};
 use alloc::format;
 use alloc::vec::Vec;
 use core::fmt;
+use stdx::Bytes;
 
 /// What a client may send. Redis' numbers, except that a bulk is 16 MiB at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,6 +152,7 @@ impl Parser {
     /// Takes all of `input` and appends the commands it completes to `out`; none is empty. After an error (the
     /// commands before it are in `out`) every later call returns it again.
     pub fn parse(&mut self, input: &[u8], out: &mut Vec<Args>) -> Result<(), ProtocolError> {
+        let input = &input[self.whole(input, out)..];
         let before = out.len();
         let result = self.read(input, out);
         self.args.share(&mut out[before..]);
@@ -160,6 +162,41 @@ impl Parser {
             self.args = Words::default();
         }
         result
+    }
+
+    /// Nearly every read is whole commands of the usual form: those point into one copy of it. Answers how many bytes
+    /// they took; whatever else there is, errors too, is left to the states.
+    fn whole(&self, input: &[u8], out: &mut Vec<Args>) -> usize {
+        let Limits { bulk, multibulk, command, unauthenticated } = self.limits;
+        let begins = matches!(self.state, State::Start) && self.line.is_empty();
+        if !begins
+            || unauthenticated
+            || input.len() > command.min(MAX_LINE)
+            || !input.ends_with(b"\r\n")
+        {
+            return 0;
+        }
+        let shared = Bytes::from(input);
+        let one = |from: usize| {
+            let (count, mut at) =
+                usual(input, from, b'*').filter(|(count, _)| *count <= multibulk)?;
+            let mut args = Args::within(&shared);
+            for _ in 0..count {
+                let (len, start) = usual(input, at, b'$').filter(|(len, _)| *len <= bulk)?;
+                args.point(start..start + len);
+                at = start + len + 2;
+            }
+            (at <= input.len()).then_some((args, at))
+        };
+        let mut taken = 0;
+        while let Some((args, end)) = one(taken) {
+            if taken == 0 {
+                out.reserve((input.len() / end).min(64));
+            }
+            out.push(args);
+            taken = end;
+        }
+        taken
     }
 
     fn read(&mut self, mut rest: &[u8], out: &mut Vec<Args>) -> Result<(), ProtocolError> {
@@ -311,6 +348,19 @@ impl Parser {
         }
         Ok(())
     }
+}
+
+/// The number from 1 to 99,999 in the line that `mark` begins at `at`, and where the next line begins.
+fn usual(input: &[u8], at: usize, mark: u8) -> Option<(usize, usize)> {
+    let mut number = 0;
+    for (digits, byte) in input.get(at..)?.strip_prefix(&[mark])?.iter().take(6).enumerate() {
+        match (byte, number) {
+            (b'\r', 1..) => return Some((number, at + digits + 3)),
+            (b'1'..=b'9', _) | (b'0', 1..) => number = number * 10 + usize::from(byte - b'0'),
+            _ => return None,
+        }
+    }
+    None
 }
 
 /// A decimal number as Redis' `string2ll` reads it: no sign but `-`, no leading zeros, no blanks.

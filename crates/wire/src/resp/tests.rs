@@ -333,3 +333,22 @@ fn args_compare_names_without_case() {
     assert_eq!((one.len(), one.name(), one.get(1)), (2, &b"SeT"[..], &b"k"[..]));
     assert_eq!(format!("{one:?}"), "\"SeT\" \"k\"");
 }
+
+/// Whole commands take a way of their own through the parser; single bytes never do.
+#[test]
+fn nearly_whole_commands_are_read_as_they_are_byte_by_byte() {
+    let mut prng = Prng::new(9);
+    for _ in 0..20_000 {
+        let mut input = b"*2\r\n$3\r\nGET\r\n$10\r\n0123456789\r\n".repeat(3);
+        for _ in 0..prng.below(3) {
+            let at = prng.index(input.len());
+            input[at] = *prng.pick(b"0123*$-\r\n");
+        }
+        let read = |size: usize| {
+            let (mut parser, mut out) =
+                (Parser::new(Limits { bulk: 12, ..Limits::default() }), Vec::new());
+            (input.chunks(size).try_for_each(|piece| parser.parse(piece, &mut out)), out)
+        };
+        assert_eq!(read(input.len()), read(1), "{}", input.escape_ascii());
+    }
+}
