@@ -18,6 +18,9 @@ impl Raft {
             return;
         }
         self.commit_to(held, out);
+        if !self.config.spare_for.is_zero() {
+            self.leader_mut().expect("seen above").thrift.quickest = self.holders(held);
+        }
         if self.config.planted.is(Mutant::ConfigurationWhenCommitted) {
             self.follow_configuration(now, out);
         }

@@ -22,6 +22,9 @@ pub struct Config {
     /// How long followers may wait to hear that something is committed, if nothing else is to be said to them: they
     /// need it to apply, not to answer. Zero: no time.
     pub tell_within: Duration,
+    /// How long entries may be kept from followers that the last commit did not wait for, so that they get many at
+    /// once; by so much a commit is late if one of the others stalls. Zero: all go to all at once.
+    pub spare_for: Duration,
     /// Bytes of entries in one AppendEntries (a single larger entry still goes, alone).
     pub max_append_bytes: usize,
     /// What may be on its way to one follower, unacknowledged.
@@ -63,6 +66,7 @@ impl Config {
             election: (Duration::from_millis(300), Duration::from_millis(600)),
             heartbeat: Duration::from_millis(50),
             tell_within: Duration::ZERO,
+            spare_for: Duration::ZERO,
             max_append_bytes: 1 << 20,
             max_inflight: Inflight { messages: 16, bytes: 8 << 20 },
             keep_bytes: 16 << 20,

@@ -3,6 +3,7 @@
 use crate::lease::Lease;
 use crate::state::{Flow, Leader, Progress, Reader, Reads, Role};
 use crate::step::Handled;
+use crate::thrift::Thrift;
 use crate::{Ignored, Kind, LogId, Message, Output, Raft, Record};
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
@@ -226,6 +227,7 @@ impl Raft {
             noop: last + 1,
             reads: Reads::default(),
             lease: Lease::default(),
+            thrift: Thrift::default(),
             transfers: 0,
             handover: None,
         });

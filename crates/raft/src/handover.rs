@@ -34,6 +34,11 @@ impl Raft {
         Ok(())
     }
 
+    /// Whether this leader is about to let another lead.
+    pub fn is_handing_over(&self) -> bool {
+        self.leads().is_some_and(|leader| leader.handover.is_some())
+    }
+
     /// Whether leadership could pass to `to` at once: a voter that has caught up, while members do not change and
     /// nothing else is handed over.
     pub fn could_lead(&self, now: Instant, to: NodeId) -> bool {
@@ -90,7 +95,7 @@ impl Raft {
         if !self.config.planted.is(Mutant::RestInHandover) {
             self.active(now); // It may have asked its followers to be quiet just before.
         }
-        self.feed(to, now, out);
+        self.feed_all(now, out);
         self.hand_over(out);
     }
 

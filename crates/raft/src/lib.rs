@@ -13,6 +13,7 @@
 //! | 3.4, 3.6.1, 4.2.3, 9.6 | elections, pre-vote, disruptive servers | `election` |
 //! | 3.5, 10.2 | replication, the leader: probing, pipelining, batching, parallel write | `replicate` |
 //! | 3.5 | replication, the follower: the consistency check | `follow` |
+//! | | followers that no commit waits for get entries in batches | `thrift` |
 //! | 3.6.2 | the commit rule | `commit` |
 //! | 6.2, 6.4 | check-quorum, reads without the log | `read` |
 //! | 10.2.1 | a leader whose own disk hangs | `sick` |
@@ -64,6 +65,7 @@ mod sick;
 mod snapshot;
 mod state;
 mod step;
+mod thrift;
 
 #[cfg(test)]
 mod tests;

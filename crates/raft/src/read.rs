@@ -38,7 +38,7 @@ impl Raft {
         }
         let Ok(leader) = self.leader_mut() else { return false };
         if leased || unproven {
-            self.answer_reader(reader, commit, out);
+            self.answer_reader(now, reader, commit, out);
             return true;
         }
         let asked: usize = leader.reads.asked.iter().map(|(_, _, reads)| reads.len()).sum();
@@ -54,12 +54,16 @@ impl Raft {
         true
     }
 
-    fn answer_reader(&mut self, reader: Reader, index: u64, out: &mut Effects<Raft>) {
+    fn answer_reader(&mut self, now: Instant, reader: Reader, index: u64, out: &mut Effects<Raft>) {
         // Early: committed state, confirmed by a quorum or by the lease; nothing here depends on this disk.
         match reader {
             Reader::Host(context) => out.output_early(Output::ReadReady { context, index }),
             Reader::Follower(to, ticket) => {
-                self.tell_commit(to, out); // It waits until it has applied `index`.
+                // It waits until it has applied `index`.
+                if self.leads().is_some_and(|leader| leader.thrift.spared.contains(to)) {
+                    self.feed_all(now, out);
+                }
+                self.tell_commit(to, out);
                 out.send_early(to, Message::ReadIndexReply { term: self.term, ticket, index });
             }
         }
@@ -140,7 +144,7 @@ impl Raft {
         {
             let (_, index, reads) = leader.reads.asked.pop_front().expect("looked at it");
             for reader in reads {
-                self.answer_reader(reader, index, out);
+                self.answer_reader(now, reader, index, out);
             }
         }
     }

@@ -47,10 +47,11 @@ impl Raft {
             return Err(Ignored::HandingOver);
         }
         self.active(now);
+        let bytes = payloads.iter().map(|payload| payload.len()).sum();
         let index = self.append_own(payloads.into_iter().map(Kind::Command), out);
         // Early: it says where the entry stands, not that it will stay.
         out.output_early(Output::Appended { context, term: self.term, index });
-        self.feed_all(now, out);
+        self.feed_enough(now, (index, bytes), out);
         Ok(())
     }
 
@@ -98,17 +99,13 @@ impl Raft {
         Ok(())
     }
 
-    pub(crate) fn feed_all(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        for peer in self.peers() {
-            self.feed(peer, now, out);
-        }
-    }
-
-    /// Sends `peer` whatever its flow allows.
+    /// Sends `peer` whatever its flow allows, unless it is spared.
     pub(crate) fn feed(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
         let last = self.log.last().index;
         let limit = self.config.max_inflight;
-        while let Role::Leader(leader) = &mut self.role {
+        while let Role::Leader(leader) = &mut self.role
+            && !leader.thrift.spared.contains(peer)
+        {
             let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
             let next = match &progress.flow {
                 Flow::Probe { next, asked: None } => *next,

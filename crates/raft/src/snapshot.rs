@@ -8,7 +8,7 @@ use crate::log::{Log, Room};
 use crate::state::{Flow, Incoming, Progress, Role, Transfer};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Mark, Message, Output, Raft, Record};
-use protocol::{Effects, Instant, NodeId};
+use protocol::{Effects, Instant, Mutant, NodeId};
 use stdx::Bytes;
 
 /// A transfer's number and a chunk's place in it.
@@ -193,7 +193,7 @@ impl Raft {
     ) -> Handled {
         self.follow(now, from)?;
         let (term, commit) = (self.term, self.commit);
-        if mark.index <= commit {
+        if self.is_past(&mark) {
             // Never backwards. What is committed here is in the leader's log as well.
             out.send(from, Message::AppendAck { term, matched: commit });
             return Err(Ignored::UselessMark);
@@ -231,9 +231,13 @@ impl Raft {
         Ok(())
     }
 
+    fn is_past(&self, mark: &Mark) -> bool {
+        mark.index <= self.commit && !self.config.planted.is(Mutant::InstallOverNewer)
+    }
+
     /// The host has the whole snapshot on its way to disk: the log starts after it.
     pub(crate) fn on_installed(&mut self, mark: Mark, out: &mut Effects<Raft>) -> Handled {
-        let useless = mark.index <= self.commit || mark.term > self.term || self.is_leading();
+        let useless = self.is_past(&mark) || mark.term > self.term || self.is_leading();
         if useless || !mark.configuration.is_valid() {
             // Early: it only frees what was staged.
             out.output_early(Output::Discard { mark });

@@ -5,6 +5,7 @@ use crate::lease::Lease;
 use crate::log::Log;
 use crate::quiet::Rest;
 use crate::recover::Kept;
+use crate::thrift::Thrift;
 use crate::{Config, LogId, Mark, Output};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -85,6 +86,7 @@ pub(crate) struct Leader {
     pub(crate) noop: u64,
     pub(crate) reads: Reads,
     pub(crate) lease: Lease,
+    pub(crate) thrift: Thrift,
     pub(crate) transfers: u64,
     /// Leadership on its way to another (section 3.10).
     pub(crate) handover: Option<Handover>,

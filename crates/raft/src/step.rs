@@ -40,7 +40,7 @@ impl Protocol for Raft {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.rest.quiet).then_some(self.deadline)
+        (!self.rest.quiet).then_some(self.deadline).into_iter().chain(self.spared_until()).min()
     }
 
     fn check(&self) {
@@ -198,8 +198,12 @@ impl Raft {
     }
 
     fn on_deadline(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {
+        let owes = self.spared_until().is_some_and(|until| until <= now);
+        if owes {
+            self.feed_all(now, out);
+        }
         if now < self.deadline || self.rest.quiet {
-            return Err(Ignored::EarlyDeadline);
+            return if owes { Ok(()) } else { Err(Ignored::EarlyDeadline) };
         }
         match self.role {
             Role::Follower { .. } | Role::PreCandidate { .. } | Role::Candidate { .. } => {

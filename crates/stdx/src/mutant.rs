@@ -283,6 +283,12 @@ pub enum Mutant {
     ForgetCut,
     /// node: a new owner says that it has a piece before that is durable.
     HandedBeforeSync,
+    /// raft: followers that were spared get their entries with a later proposal only.
+    SpareForEver,
+    /// raft: a snapshot is installed over a state that is newer.
+    InstallOverNewer,
+    /// data: a nested transaction of etcd compares with what the operations before it have written.
+    CompareLate,
     /// leaderless: tombstones are buried while keys are copied.
     BuryWhileGiving,
     /// node: a context of one partition is believed in another.

@@ -660,3 +660,27 @@ fn what_a_follower_takes_stays_in_memory() {
     bench.hear(slow, Message::AppendAck { term: 1, matched: 6 });
     assert_eq!(bench.core.entries().count(), 0, "nobody needs them");
 }
+
+#[test]
+fn a_commit_waits_for_a_stalled_follower_no_longer_than_others_are_spared() {
+    let is_sent = |planted| {
+        let (mut bench, other) = (Bench::new(3), NodeId(3));
+        (bench.core.config.spare_for, bench.core.config.planted) =
+            (Duration::from_millis(4), planted);
+        bench.now = at(1000);
+        bench.step(at(1000), Input::Deadline);
+        bench.hear(PEER, Message::PreVoteReply { term: 1, granted: true });
+        bench.hear(PEER, Message::VoteReply { term: 1, granted: true });
+        for follower in [PEER, other] {
+            bench.hear(follower, Message::AppendAck { term: 1, matched: 1 });
+        }
+        bench.sent.clear();
+        bench.propose(1);
+        assert!(matches!(bench.sent[..], [(PEER, Message::Append { .. })]), "{:?}", bench.sent);
+        let is_due = bench.core.deadline() == Some(at(1004).mono);
+        bench.step(at(1004), Input::Deadline);
+        is_due && matches!(bench.sent[1..], [(NodeId(3), Message::Append { .. })])
+    };
+    assert!(is_sent(protocol::Planted::NONE));
+    assert!(!is_sent(protocol::Planted::one(protocol::Mutant::SpareForEver)));
+}

@@ -143,6 +143,7 @@ impl Trial {
             max_append_bytes: append,
             max_inflight: inflight,
             keep_bytes: keep,
+            spare_for: Duration::from_millis(seed % 2 * 40),
             hold_bytes: if seed.is_multiple_of(3) { 300 } else { usize::MAX },
             planted,
             ..Config::new(id, all.clone())
@@ -642,7 +643,8 @@ fn equal_seeds_give_equal_runs() {
 }
 
 /// Bugs found in worlds whose members stay.
-pub(super) const MUTANTS: [Mutant; 8] = [
+pub(super) const MUTANTS: [Mutant; 9] = [
+    Mutant::InstallOverNewer,
     Mutant::VoteTwice,
     Mutant::ForgetVote,
     Mutant::AckBeforeSync,
