@@ -28,6 +28,7 @@ pub(crate) struct Config {
     pub(crate) client: SocketAddr,
     pub(crate) peer: SocketAddr,
     pub(crate) http: Option<SocketAddr>,
+    pub(crate) etcd: Option<SocketAddr>,
     /// The founding members; of a node that joins later, none.
     pub(crate) join: Vec<Member>,
     /// Whom a new node asks to let it join.
@@ -106,6 +107,7 @@ struct File {
     peer: Option<SocketAddr>,
     #[serde(default, deserialize_with = "socket")]
     http: Option<SocketAddr>,
+    etcd: Option<SocketAddr>,
     #[serde(default)]
     join: Vec<Spanned<Member>>,
     #[serde(default, deserialize_with = "some_place")]
@@ -189,6 +191,7 @@ impl Config {
             client,
             peer,
             http: read.http,
+            etcd: read.etcd,
             join: read.join.into_iter().map(Spanned::into_inner).collect(),
             seed: read.seed,
             address,

@@ -28,6 +28,9 @@ pub(crate) fn run(args: &Dev) -> Result<(), Failure> {
         let http = http.expect("dev nodes always have one");
         out::line(format_args!("node {number}  redis://{client}  http://{http}"));
     }
+    if let Some(etcd) = handles[0].addresses().etcd {
+        out::line(format_args!("etcd    {etcd} (node 1)"));
+    }
     let kept = if temporary.is_some() { "temporary, removed at the end" } else { "kept" };
     out::line(format_args!("data    {} ({kept})", dir.display()));
     let result = nodes::runtime()?.block_on(watch(&handles, started, args.port));
@@ -58,7 +61,8 @@ fn start(args: &Dev, dir: &Path) -> Result<Vec<NodeHandle>, Failure> {
     let mut listeners = Vec::new();
     for (_, port) in each() {
         let (client, peer, http) = (address(port), address(port + 100), Some(address(port + 200)));
-        let bound = Listeners::bind(&Addresses { client, peer, http }, false);
+        let etcd = args.etcd.filter(|_| port == args.port).map(address);
+        let bound = Listeners::bind(&Addresses { client, peer, http, etcd }, false);
         listeners.push(bound.map_err(|e| format!("{e}; choose other ports by --port"))?);
     }
     let members: Vec<node::Member> = each()

@@ -22,7 +22,19 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     {
         tracing::warn!("{advice}");
     }
-    let addresses = Addresses { client: config.client, peer: config.peer, http: config.http };
+    if config.etcd.is_some() && config.requirepass.is_some() {
+        let instead = "let clients show certificates instead (docs/etcd.md)";
+        return Err(format!(
+            "{}: `etcd` with `requirepass`, which etcd clients cannot give: {instead}",
+            file.display()
+        ));
+    }
+    let addresses = Addresses {
+        client: config.client,
+        peer: config.peer,
+        http: config.http,
+        etcd: config.etcd,
+    };
     let certified = config.tls.as_ref().is_some_and(|tls| tls.certified);
     let listeners = Listeners::bind(&addresses, config.requirepass.is_some() || certified)
         .map_err(|e| e.to_string())?;
@@ -43,9 +55,9 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     };
     let handle = handle.map_err(|e| e.to_string())?;
     std::thread::spawn(move || memory::touch_ahead(log_in_memory));
-    let Addresses { client, peer, http } = handle.addresses();
-    let http = http.map(tracing::field::display);
-    tracing::info!(version = nodes::VERSION, %client, %peer, http, "started");
+    let Addresses { client, peer, http, etcd } = handle.addresses();
+    let [http, etcd] = [http, etcd].map(|address| address.map(tracing::field::display));
+    tracing::info!(version = nodes::VERSION, %client, %peer, http, etcd, "started");
     nodes::runtime()?.block_on(async {
         let mut signals = nodes::Signals::listen()?;
         tokio::select! {

@@ -10,10 +10,11 @@ use core::hash::Hasher;
 use std::collections::BTreeSet;
 use stdx::{Bytes, Digest, Planted, Prng};
 use storage::{
-    Answer, Ask, CachedTable, Lookup, MemoryTable, MissingTable, Scanned, TableId, Ticket, Weigh,
+    Answer, Ask, CachedTable, MemoryTable, MissingTable, Scanned, TableId, Ticket, Weigh,
 };
 use wire::{Wire, WireError};
 
+mod check;
 mod edit;
 mod rehearsal;
 
@@ -22,8 +23,6 @@ const DEFAULT_MAX_VALUE: usize = 512 << 20;
 /// How many counts of removals there are.
 const BUCKETS: usize = 256;
 static NONE_REMOVED: [u64; BUCKETS] = [0; BUCKETS];
-/// How many further keys [`Db::check`] looks up; each would cost a hash.
-const CHECKED: usize = 16;
 
 /// A key and its entry as a chunk has them.
 pub(crate) fn encode(key: &[u8], entry: &Entry, out: &mut Vec<u8>) {
@@ -48,6 +47,8 @@ pub struct Db {
     pub(crate) table: Store,
     /// When, and which key: exactly the entries that have an expiry.
     pub(crate) expiries: BTreeSet<(u64, Bytes)>,
+    /// The keys that are asked for by ranges ([`Db::is_ordered`]).
+    pub(crate) ordered: BTreeSet<Bytes>,
     /// How many keys were removed so far, by whatever, per bucket of their hash: what WATCH of an absent key
     /// compares. Buckets keep the removal of one key from spoiling the watches of most others. Empty until a key is
     /// removed: most groups are small and idle.
@@ -96,6 +97,7 @@ impl Db {
         Db {
             table,
             expiries: BTreeSet::new(),
+            ordered: BTreeSet::new(),
             removals: Vec::new(),
             sum: Sum::default(),
             max_value,
@@ -238,7 +240,15 @@ impl Db {
         if self.removals.is_empty() { &NONE_REMOVED } else { &self.removals }
     }
 
+    /// Only keys of etcd clients: an ordered map costs more than the rest of a write.
+    fn is_ordered(&self, key: &[u8]) -> bool {
+        key.starts_with(crate::etcd::PREFIX) && self.disk().is_none()
+    }
+
     fn removed(&mut self, key: &[u8]) {
+        if self.is_ordered(key) {
+            self.ordered.remove(key);
+        }
         self.removals.resize(BUCKETS, 0);
         self.removals[bucket(key)] += 1;
     }
@@ -322,6 +332,8 @@ impl Db {
         if let Some(old) = &old {
             self.sum.take(key, old.weight, true);
             self.note_size(key, &old.entry);
+        } else if self.is_ordered(key) {
+            self.ordered.insert(Bytes::from(key));
         }
         self.index(key, old.as_ref().and_then(|old| old.entry.expiry), expiry);
         if let Some(old) = old {
@@ -366,6 +378,7 @@ impl Db {
         self.sum.clear();
         self.all_removed();
         self.expiries.clear();
+        self.ordered.clear();
         self.arriving = None;
     }
 
@@ -373,41 +386,6 @@ impl Db {
     pub(crate) fn all_removed(&mut self) {
         self.removals.resize(BUCKETS, 0);
         self.removals.iter_mut().for_each(|count| *count += 1);
-    }
-
-    /// Asserts that the index of expiries agrees with the entries, at a cost that does not grow with them: the
-    /// first and last few of the index. [`Db::check_all`] looks at everything.
-    pub fn check(&self) {
-        assert!(self.expiries.len() <= self.table.len(), "more expiries than keys");
-        let ends =
-            self.expiries.iter().take(CHECKED).chain(self.expiries.iter().rev().take(CHECKED));
-        for (at, key) in ends {
-            if let Lookup::Ready(entry) = self.table.lookup(key) {
-                let stored = entry.and_then(|entry| entry.expiry);
-                assert_eq!(stored, Some(*at), "expiry of {:?}", key.escape_ascii().to_string());
-            }
-        }
-    }
-
-    /// Asserts that exactly the entries with an expiry are in the index.
-    pub fn check_all(&self) {
-        self.check();
-        let (mut expiring, mut keys) = (0, 0);
-        self.each(|key, entry| {
-            keys += 1;
-            assert!(entry.created <= entry.modified && entry.version >= 1, "history of {key:?}");
-            assert!(!entry.value.is_gone(), "nothing is left under {key:?}");
-            entry.value.check();
-            if let Some(at) = entry.expiry {
-                expiring += 1;
-                assert!(
-                    self.expiries.contains(&(at, Bytes::from(key))),
-                    "not in the index: {key:?}"
-                );
-            }
-        });
-        assert_eq!(keys, self.table.len(), "a scan visits every key once");
-        assert_eq!(expiring, self.expiries.len(), "the index holds what no entry has");
     }
 
     /// As [`Db::digest`], without looking at the entries: kept up to date by each change.

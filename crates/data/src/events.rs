@@ -205,6 +205,7 @@ fn named(spec: &Spec, args: &Args, key: &[u8], expires: bool) -> (char, &'static
         "persist" | "restore" => return ('g', spec.name),
         "sort" => return ('l', "sortstore"),
         "setnx" | "setex" | "psetex" | "getset" | "mset" | "msetnx" | "bitop" => "set",
+        "etcd" => return ('$', "set"),
         "incr" | "decr" | "decrby" => "incrby",
         "bitfield" => "setbit",
         "hmset" | "hsetnx" => "hset",

@@ -20,6 +20,7 @@
 //! | `commands/` | one file per family: its rows and its functions |
 //! | `subcommands` | the rows of `CLIENT KILL` and its kind |
 //! | `script/` | what scripts reach: `redis.call`, and which keys |
+//! | `etcd` | etcd's KV service: ranges, revisions, transactions |
 //! | `name` | names of keyspaces: [`keyspace_of`] |
 //! | `rdb/` | values in Redis' own form: DUMP, RESTORE |
 //! | `introspect` | the answers of COMMAND, from the table |
@@ -41,6 +42,7 @@ mod changes;
 mod commands;
 mod db;
 mod entry;
+pub mod etcd;
 mod events;
 mod glob;
 mod introspect;

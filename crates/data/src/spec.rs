@@ -166,8 +166,14 @@ impl Spec {
             "eval_near_ro" | "eval_tag_ro" => "eval_ro",
             "sort_near" | "sort_tag" => "sort",
             "sort_near_ro" | "sort_tag_ro" => "sort_ro",
+            "etcd_del" => "etcd",
             name => name,
         }
+    }
+
+    /// Whether it carries a request of an etcd client, and so reaches every key that begins like the one it names.
+    pub fn is_etcd(&self) -> bool {
+        self.name.starts_with("etcd")
     }
 
     /// Whether it must go through the log.

@@ -78,6 +78,11 @@ impl<'a> View<'a> {
         self.get(key).map(Entry::collection).transpose()
     }
 
+    /// Stored keys that begin with [`crate::etcd::PREFIX`], due or not, in order from `from` on.
+    pub(crate) fn ordered(&self, from: Vec<u8>) -> impl Iterator<Item = &'a Bytes> + use<'a> {
+        self.db.ordered.range(Bytes::from(from)..)
+    }
+
     /// How many keys there are.
     pub fn count(&self) -> usize {
         let due = self.db.due(self.cx.now_ms);
@@ -149,6 +154,11 @@ pub struct Writer<'a> {
 impl<'a> Writer<'a> {
     pub(crate) fn new(db: &'a mut Db, cx: Context) -> Writer<'a> {
         Writer { db, cx }
+    }
+
+    /// The state as it is now.
+    pub(crate) fn view(&self) -> View<'_> {
+        View::new(self.db, self.cx)
     }
 
     /// What the command may know.

@@ -23,6 +23,9 @@ use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 /// A view that nobody reads on for so long is dropped: whoever asked for it is gone.
 pub(crate) const BACKUP_IDLE: Duration = Duration::from_secs(30);
 
+/// Writes wait no longer for a backup that is gone.
+const LONGEST_HOLD: Duration = Duration::from_secs(1);
+
 /// How far back the newest command before a position is looked for.
 const TAIL: usize = 1024;
 
@@ -53,6 +56,11 @@ pub enum Export {
         /// No entry later than this; 0 for all that are applied.
         upto: u64,
     },
+    /// Where the log is; clients' writes wait meanwhile, so that several partitions can be seen at one moment.
+    Hold {
+        /// For so many milliseconds from now, a second at most; 0 lets them go on.
+        millis: u64,
+    },
 }
 
 wire_enum!(Export, version 1 {
@@ -60,6 +68,7 @@ wire_enum!(Export, version 1 {
     2 => Chunk { backup, seq },
     3 => End { backup },
     4 => Log { after, upto },
+    5 => Hold { millis },
 });
 
 /// A position in a group's log.
@@ -126,6 +135,7 @@ impl Node {
                 Ok(Reply::ok())
             }
             Export::Log { after, upto } => self.export_log(id, *after, *upto),
+            Export::Hold { millis } => self.export_hold(now, id, *millis),
         };
         Outcome::Done(vec![reply.unwrap_or_else(|refusal| refusal)])
     }
@@ -167,6 +177,16 @@ impl Node {
             ("bytes", Reply::int(group.machine.bytes())),
             ("chunk", Reply::Bulk(header)),
         ]))
+    }
+
+    /// Nothing rests on the hold, of which another leader would not know: the asker sees by `written` if it has held.
+    fn export_hold(&mut self, now: Now, id: GroupId, millis: u64) -> Result<Reply, Reply> {
+        let group = self.groups.get_mut(&id).ok_or_else(|| refused("no replica here"))?;
+        group.rounds.held_until = now.mono + Duration::from_millis(millis).min(LONGEST_HOLD);
+        let index = group.machine.applied();
+        // Keys go on expiring, which they do in a restored keyspace as well.
+        let written = if group.ticks.end == index + 1 { group.ticks.start - 1 } else { index };
+        Ok(rows([("index", Reply::int(index)), ("written", Reply::int(written))]))
     }
 
     fn export_chunk(

@@ -34,6 +34,7 @@
 mod acl;
 mod alter;
 mod backup;
+mod batch;
 mod block;
 mod client;
 mod cluster;

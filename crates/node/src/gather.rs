@@ -19,9 +19,9 @@ use protocol::Effects;
 use stdx::{Duration, Instant, Mutant, Now, Planted};
 
 /// So many bytes of a group wait for no other round: beside them, what a round costs by itself is little.
-const ENOUGH: usize = 32 << 10;
+const ENOUGH: usize = 64 << 10;
 /// Rounds that are shorter overlap only for as many writes as are under way.
-const ROUND_TRIP: Duration = Duration::from_millis(1);
+const ROUND_TRIP: Duration = Duration::from_millis(3);
 /// More rounds are never under way.
 const MOST: u128 = 16;
 
@@ -44,6 +44,8 @@ pub(crate) struct Rounds {
     under_way: VecDeque<(u64, Instant)>,
     /// What a round takes when nothing holds it up: the shortest seen, slowly forgotten.
     shortest: Option<Duration>,
+    /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
+    pub(crate) held_until: Instant,
 }
 
 impl Rounds {
@@ -87,6 +89,9 @@ impl Node {
             let Some(group) = self.groups.get(id).filter(|group| group.raft.is_leading()) else {
                 return true;
             };
+            if now.mono < group.rounds.held_until {
+                return false;
+            }
             if waiting.scripts && group.machine.rehearses() && !group.is_quarantined() {
                 return group.may_rehearse(self.config.planted);
             }
@@ -104,6 +109,7 @@ impl Node {
     /// again, and so every time while many keys expire.
     pub(crate) fn begin_scripts(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         if self.gathered.0.get(&id).is_some_and(|waiting| waiting.scripts)
+            && self.groups[&id].rounds.held_until <= now.mono
             && self.groups[&id].may_rehearse(self.config.planted)
         {
             let waiting = self.gathered.0.remove(&id).expect("just seen");

@@ -34,6 +34,8 @@ pub struct Group {
     pub(crate) paused: Option<u64>,
     /// Whether the rest of the queue waits for the next turn.
     pub(crate) applying: bool,
+    /// The indexes of the last entries in a row that only moved the time on.
+    pub(crate) ticks: core::ops::Range<u64>,
     /// Reads by context: waiting for confirmation, or for the state to reach their index.
     pub(crate) reads: BTreeMap<u64, PendingRead>,
     pub(crate) next_context: u64,
@@ -123,6 +125,7 @@ impl Group {
             queue: VecDeque::new(),
             paused: None,
             applying: false,
+            ticks: 0..0,
             reads: BTreeMap::new(),
             next_context: 0,
             forwarded: BTreeSet::new(),

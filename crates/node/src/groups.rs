@@ -1,22 +1,26 @@
-//! Driving the replicas: inputs to their cores, what the cores say, entries applied, reads answered.
+//! Driving the replicas: inputs to their cores, what the cores say, entries applied.
+
+mod reads;
 
 use crate::api::Event;
 use crate::catalog::CATALOG_GROUP;
 use crate::gather::Rounds;
-use crate::group::{Asker, PendingRead};
-use crate::machine::NotYet;
+use crate::group::Asker;
 use crate::message::{Content, GroupId, Record};
-use crate::proposal::{Body, Operation, Outcome, Proposal};
+use crate::proposal::{Body, Proposal};
 use crate::seal;
 use crate::state::{Node, Timer};
 use alloc::collections::VecDeque;
 use protocol::{Effects, Input, Protocol};
 use raft::{Entry, Kind, Raft};
-use stdx::{Mutant, NodeId, Now, Position};
+use stdx::{NodeId, Now, Position};
 
 /// One step applies no more entries once they had this many bytes: a node that has much to catch up with must
 /// still send heartbeats.
 const APPLY_BYTES: usize = 256 << 10;
+/// Entries of so many bytes are applied a turn after their commit: disks and peers get this turn's work first, and do
+/// it meanwhile.
+const LATER_BYTES: usize = 16 << 10;
 
 impl Node {
     /// Steps a group's core and passes on what it emits; what it says is queued for [`Node::settle`].
@@ -224,8 +228,13 @@ impl Node {
 
     fn committed(&mut self, now: Now, id: GroupId, entries: Vec<Entry>, out: &mut Effects<Node>) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
+        let bytes: usize = entries.iter().map(Entry::bytes).sum();
         group.queue.extend(entries);
         group.round_trips(now.mono);
+        // Who hands over must answer while it leads, and a move goes on only when all is applied.
+        if bytes >= LATER_BYTES && !group.raft.is_handing_over() && !self.catalog().is_moving(id) {
+            self.apply_later(id, out);
+        }
         self.rebuilt(now, id, out); // If it waited for these.
         self.apply(now, id, out);
     }
@@ -243,9 +252,7 @@ impl Node {
                 break;
             }
             if bytes > APPLY_BYTES && !group.queue.is_empty() {
-                group.applying = true;
-                // Early: it promises nothing.
-                out.send_early(self.identity.node, self.packet(Content::Applying { group: id }));
+                self.apply_later(id, out);
                 break;
             }
             let Some(entry) = group.queue.pop_front() else { break };
@@ -314,6 +321,14 @@ impl Node {
         self.maybe_snapshot(id, out);
     }
 
+    fn apply_later(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        let group = self.groups.get_mut(&id).expect("it has entries to apply");
+        if !core::mem::replace(&mut group.applying, true) {
+            // Early: it promises nothing.
+            out.send_early(self.identity.node, self.packet(Content::Applying { group: id }));
+        }
+    }
+
     /// The next turn has come for a group that had more to apply than one step may.
     pub(crate) fn go_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         if let Some(group) = self.groups.get_mut(&id) {
@@ -345,145 +360,5 @@ impl Node {
         waiting.for_each(|read| read.loading = None);
         self.apply(now, id, out);
         self.run_reads(now, id, out);
-    }
-
-    /// Someone asks for a linearizable read; answered once confirmed and applied. A follower asks its leader if the
-    /// read is to be answered `here`, and refuses it otherwise.
-    pub(crate) fn start_read(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        (asker, here): (Asker, bool),
-        body: Body,
-        out: &mut Effects<Node>,
-    ) {
-        if let Operation::Survey { keyspace, slice } = &body.operation
-            && self.quorums.holds(id)
-        {
-            let outcome = self.survey(now, id, (keyspace, slice.as_ref()));
-            return self.answer_read(now, id, asker, outcome, out);
-        }
-        let planted = self.config.planted;
-        let served = self.groups.get_mut(&id).filter(|group| !group.is_quarantined());
-        let Some(group) = served else {
-            self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
-            return;
-        };
-        let loads = |read: &PendingRead| read.loading.is_some() && read.asker == asker;
-        if self.on_disk.contains(&id) && group.reads.values().any(loads) {
-            return; // Asked again because the disk is slow: a second load would make it slower.
-        }
-        group.next_context += 1;
-        let context = group.next_context;
-        let index = planted.is(Mutant::ReadAtFollower).then(|| group.machine.applied());
-        let read = PendingRead { asker, body, wall: None, seed: None, loading: None, index };
-        group.reads.insert(context, read);
-        if index.is_some() {
-            self.run_read(now, id, context, out);
-            return;
-        }
-        let request = if here {
-            raft::Request::ReadHere { context }
-        } else {
-            raft::Request::Read { context }
-        };
-        self.drive(now, id, Input::Request(request), out);
-    }
-
-    fn read_ready(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        context: u64,
-        index: u64,
-        out: &mut Effects<Node>,
-    ) {
-        let planted = self.config.planted;
-        let group = self.groups.get_mut(&id).expect("its core just spoke");
-        let Some(read) = group.reads.get_mut(&context) else { return };
-        read.index = Some(if planted.is(Mutant::ReadBeforeApply) { 0 } else { index });
-        self.run_read(now, id, context, out);
-    }
-
-    fn read_refused(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        context: u64,
-        leader: Option<NodeId>,
-        out: &mut Effects<Node>,
-    ) {
-        let group = self.groups.get_mut(&id).expect("its core just spoke");
-        let leader = leader.and_then(|replica| group.info.keyspace.node_of(replica));
-        if let Some(read) = group.reads.remove(&context) {
-            self.answer_read(now, id, read.asker, Outcome::NotLeader(leader), out);
-        }
-    }
-
-    /// Answers the confirmed reads that the state has reached.
-    fn run_reads(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let Some(group) = self.groups.get(&id) else { return };
-        let contexts: Vec<u64> = group.reads.keys().copied().collect();
-        for context in contexts {
-            self.run_read(now, id, context, out);
-        }
-    }
-
-    fn run_read(&mut self, now: Now, id: GroupId, context: u64, out: &mut Effects<Node>) {
-        let seed = self.rng.next_u64();
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        if group.is_quarantined() {
-            if let Some(read) = group.reads.remove(&context) {
-                self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
-            }
-            return;
-        }
-        let applied = group.machine.applied();
-        let Some(read) = group.reads.get_mut(&context) else { return };
-        if read.index.is_none_or(|index| index > applied) || read.loading.is_some() {
-            return; // Not confirmed, or not there yet.
-        }
-        let wall = *read.wall.get_or_insert(now.wall);
-        let seed = *read.seed.get_or_insert(seed);
-        if let Operation::Survey { keyspace, slice } = &read.body.operation {
-            // The disk is spared a sample that nobody would go by.
-            if (slice.is_some() || self.config.sizes.is_too_large(group.machine.bytes()))
-                && let Err(ticket) = group.machine.prepare_read(&read.body.operation, seed, 0)
-            {
-                read.loading = Some(ticket);
-                return self.load(id, ticket, out);
-            }
-            let (asker, keyspace, slice) = (read.asker, keyspace.clone(), slice.clone());
-            group.reads.remove(&context);
-            let outcome = self.survey(now, id, (&keyspace, slice.as_ref()));
-            self.answer_read(now, id, asker, outcome, out);
-            return;
-        }
-        if let Operation::Export(export) = &read.body.operation {
-            let (asker, export) = (read.asker, export.clone());
-            group.reads.remove(&context);
-            let outcome = self.export(now, id, &export);
-            self.answer_read(now, id, asker, outcome, out);
-            return;
-        }
-        match group.machine.read(wall, seed, self.level, &read.body) {
-            Ok(outcome) => {
-                let read = group.reads.remove(&context).expect("just seen");
-                let outcome = group.attest(&read.body.operation, outcome);
-                group.heat.note(now, &read.body.operation, false);
-                self.answer_read(now, id, read.asker, outcome, out);
-            }
-            Err(NotYet::Missing(ticket)) => {
-                read.loading = Some(ticket);
-                self.load(id, ticket, out);
-            }
-            Err(NotYet::Short) => {
-                if let Some(keys) = group.machine.keys_mut() {
-                    keys.db.look_again();
-                }
-                self.run_read(now, id, context, out);
-            }
-            Err(NotYet::Due) => self.tick(now, id, out),
-        }
     }
 }

@@ -19,6 +19,7 @@
 //! | | weight, and spread when a node joins; nodes tell each other who is there, and what they hold |
 //! | 5 | partitions on disk or over quorums are split, merged and placed; long collections go in parts; |
 //! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes; who stays keeps what was on its way |
+//! | 6 | requests of etcd clients; backups of several partitions as of one moment |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -34,7 +35,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 5;
+pub const LEVEL: u16 = 6;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {

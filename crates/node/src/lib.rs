@@ -117,7 +117,7 @@ pub use level::LEVEL;
 pub use machine::Machine;
 pub use message::{Content, GroupId, Identity, Packet, Record, Replica};
 pub use moves::Moves;
-pub use open::{OpenError, Opened, open, start};
+pub use open::{Engine, OpenError, Opened, open, start};
 pub use proposal::{Body, Item, Operation, Outcome, Proposal, Session};
 pub use quorum::{Given, Piece, Question};
 pub use recover::Start;

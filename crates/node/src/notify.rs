@@ -7,7 +7,7 @@
 use crate::api::ConnId;
 use crate::group::Group;
 use crate::message::GroupId;
-use crate::proposal::{Outcome, Proposal};
+use crate::proposal::{Operation, Outcome, Proposal};
 use crate::state::Node;
 use data::Event;
 use protocol::Effects;
@@ -47,6 +47,10 @@ impl Group {
         let tells = wants.notified && (own || planted.is(Mutant::AllTell));
         if let Some(keys) = self.machine.keys_mut() {
             keys.db.listen(tells || wants.tracked);
+        }
+        if proposal.body.operation == Operation::Tick {
+            let first = if self.ticks.end == entry.index { self.ticks.start } else { entry.index };
+            self.ticks = first..entry.index + 1;
         }
         let outcome = self.execute(entry.index, proposal);
         let events = self.machine.keys_mut().map(|keys| keys.db.take_events());

@@ -5,16 +5,19 @@ use crate::catalog::CATALOG_GROUP;
 use crate::identity::next_life;
 use crate::invitation::Cluster;
 use crate::message::{Identity, Lost, Record, Replica};
-use crate::recover::{Start, first_replicas, touches_identity};
+use crate::recover::{Sorted, Start, first_replicas, outlines, rebuild, touches_identity};
 use crate::state::Node;
 use core::fmt;
-use protocol::{Host, Protocol, Record as _};
+use protocol::{Host, Record as _};
 use stdx::{Mutant, NodeId, Now, Position, Prng};
-use storage::{Disk, Log, LogConfig, LogError, Recovery};
+use storage::{Answer, Ask, Disk, Log, LogConfig, LogError, Recovery, Torn};
 use wire::Batch;
 
 /// Inputs queued for a node at most; each connection and each peer is bounded by itself as well.
 const INPUTS: usize = 65_536;
+
+/// Carries out at once what a table on disk asks, or says why it cannot.
+pub type Engine<'a> = dyn FnMut(Ask) -> Result<Option<Answer>, String> + 'a;
 
 /// A node ready to run.
 #[derive(Debug)]
@@ -30,6 +33,8 @@ pub struct Opened<D: Disk> {
 /// Why a node does not start.
 #[derive(Debug)]
 pub enum OpenError {
+    /// A table on disk could not be filled: why.
+    Table(String),
     /// The log cannot be read or written.
     Log(LogError),
     /// A record cannot be read although its checksum holds: another version wrote it.
@@ -58,6 +63,7 @@ pub enum OpenError {
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            OpenError::Table(reason) => f.write_str(reason),
             OpenError::Log(error) => write!(f, "the log: {error}"),
             OpenError::Record(at, error) => write!(
                 f,
@@ -134,15 +140,17 @@ pub fn open<D: Disk>(
     rng: Prng,
 ) -> Result<Opened<D>, OpenError> {
     validate(&config)?;
-    start(Log::open(disk, log).map_err(OpenError::Log)?, config, now, rng, &mut |_, _| {})
+    start(Log::open(disk, log).map_err(OpenError::Log)?, config, now, rng, None, &mut |_, _| {})
 }
 
-/// As [`open`], for one who has opened the log; `witness` is shown each record that it holds.
+/// As [`open`], for one who has opened the log; `witness` is shown each record that it holds. With the
+/// `engine` that the node will have, snapshots of tables on disk need not fit into memory.
 pub fn start<D: Disk>(
     (mut log, recovery): (Log<D>, Recovery),
     mut config: Config,
     now: Now,
     mut rng: Prng,
+    mut engine: Option<&mut Engine<'_>>,
     witness: &mut dyn FnMut(Position, &Record),
 ) -> Result<Opened<D>, OpenError> {
     validate(&config)?;
@@ -152,11 +160,15 @@ pub fn start<D: Disk>(
             return Err(OpenError::Damaged(place));
         }
     }
-    let mut records = read(&mut log, recovery.start)?;
-    records.iter().for_each(|(at, record)| witness(*at, record));
-    if config.planted.is(Mutant::ForgetLastRecord) {
-        records.pop();
-    }
+    let forgotten = u64::from(config.planted.is(Mutant::ForgetLastRecord));
+    let (end, mut records) = (Position(recovery.next.0.saturating_sub(forgotten)), Vec::new());
+    read(&mut log, |(at, record)| {
+        witness(at, &record);
+        if at < end && (records.is_empty() || outlines(&record)) {
+            records.push((at, record));
+        }
+        Ok(())
+    })?;
     let notes = last_notes(&config, &records)?;
     let known = cluster(&config, &records)?;
     let base = next_base(&config, &known, (recovery.next, &mut rng), &records)?;
@@ -174,17 +186,29 @@ pub fn start<D: Disk>(
         let (_, record) = records.last().expect("just pushed");
         batch.push(record.group(), |out| wire::Wire::encode(record, out));
     }
+    let mut sorted = Sorted::new(&records);
+    let mut take =
+        |record| sorted.take(&config, record, engine.as_deref_mut()).map_err(OpenError::Table);
+    read(&mut log, |record| if record.0 < end { take(record) } else { Ok(()) })?;
+    records.iter().filter(|(at, _)| *at >= recovery.next).cloned().try_for_each(take)?;
     log.append(&batch).map_err(OpenError::Log)?;
     let durable = log.sync().map_err(OpenError::Log)?;
 
+    let (node, planted) = (config.node, config.planted);
+    let start = Start { config, identity, cluster: known, damage: recovery.damage };
+    let core = rebuild(start, now, rng, &records, sorted);
+    let events = findings(&core, recovery.torn.as_ref())?;
+    let host = Host::new(node, core, durable, INPUTS, planted);
+    Ok(Opened { host, log, events })
+}
+
+/// What an operator is told of a start.
+fn findings(core: &Node, torn: Option<&Torn>) -> Result<Vec<Event>, OpenError> {
     let mut events = Vec::new();
-    if let Some(torn) = &recovery.torn {
+    if let Some(torn) = torn {
         let place = format!("{} offset {}", torn.file, torn.offset);
         events.push(Event::TornTail { place });
     }
-    let (node, planted) = (config.node, config.planted);
-    let start = Start { config, identity, cluster: known, damage: recovery.damage };
-    let core = Node::recover(start, now, rng, records.into_iter());
     for damage in core.suspect.iter().filter(|damage| !core.claims(damage.groups)) {
         // Of a replica whose creation was in it, or of one that is long gone.
         events.push(Event::Damaged { keyspace: "(none known)".into(), place: damage.to_string() });
@@ -196,25 +220,22 @@ pub fn start<D: Disk>(
         }
         events.push(Event::Damaged { keyspace, place });
     }
-    let host = Host::new(node, core, durable, INPUTS, planted);
-    Ok(Opened { host, log, events })
+    Ok(events)
 }
 
-/// All that the log holds, in order.
-fn read<D: Disk>(log: &mut Log<D>, start: Position) -> Result<Vec<(Position, Record)>, OpenError> {
-    // One more: the start adds the raised life.
-    let count = usize::try_from(log.next().0 - start.0 + 1).unwrap_or(0);
-    let mut records = Vec::with_capacity(count.min(1 << 20));
-    let mut unreadable = None;
-    log.replay(&mut |at, _, bytes| match wire::decode_all::<Record>(bytes) {
-        Ok(record) => records.push((at, record)),
-        Err(error) => unreadable = unreadable.or(Some((at, error))),
-    })
-    .map_err(OpenError::Log)?;
-    match unreadable {
-        Some((at, error)) => Err(OpenError::Record(at, error)),
-        None => Ok(records),
-    }
+/// Shows all that the log holds, in order, until the first error.
+fn read<D: Disk>(
+    log: &mut Log<D>,
+    mut each: impl FnMut((Position, Record)) -> Result<(), OpenError>,
+) -> Result<(), OpenError> {
+    let mut outcome = Ok(());
+    let replayed = log.replay(&mut |at, _, bytes| {
+        if outcome.is_ok() {
+            let record = wire::decode_all(bytes).map_err(|error| OpenError::Record(at, error));
+            outcome = record.and_then(|record| each((at, record)));
+        }
+    });
+    replayed.map_err(OpenError::Log).and(outcome)
 }
 
 /// What is known of the cluster and its nodes, unless it says that this one must not start.

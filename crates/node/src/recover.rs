@@ -1,5 +1,9 @@
 //! From the records of the log to a running node (architecture.md section 3, Identity).
 
+mod sorted;
+
+pub(crate) use sorted::{Sorted, outlines};
+
 use crate::api::{Config, Event};
 use crate::catalog::{CATALOG_GROUP, DEFAULT_GROUP, Served};
 use crate::contract::{Contract, TableKind};
@@ -10,8 +14,7 @@ use crate::identity::Known;
 use crate::invitation::Cluster;
 use crate::machine::Machine;
 use crate::message::{GroupId, Identity, Lost, Record, Replica, tag};
-use crate::moves::Moves;
-use crate::quorum::{self, Quorums, is_leaderless};
+use crate::quorum::is_leaderless;
 use crate::snapshot::Kept;
 use crate::staging::Staging;
 use crate::state::{Node, Timer};
@@ -19,6 +22,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use data::Db;
 use protocol::{Effects, Protocol};
 use raft::Raft;
+use sorted::Found;
 use stdx::{Mutant, NodeId, Now, Position, Prng};
 use storage::{Damage, GroupMask, TableId};
 
@@ -35,33 +39,32 @@ pub struct Start {
     pub damage: Vec<Damage>,
 }
 
-/// What the log says of one group.
-#[derive(Debug)]
-struct Found {
-    info: Replica,
-    /// Records before this are of a replica that was deleted.
-    since: Position,
-    records: Vec<(Position, raft::Record)>,
-    /// Those of a replica over quorums.
-    quorum: Vec<(Position, quorum::Logged)>,
-    machine: Option<Machine>,
-    kept: Kept,
-    staging: Option<Staging>,
-    damaged: Option<String>,
-}
-
-/// Rebuilds a node.
+/// Rebuilds a node from a log that fits into memory.
 pub(crate) fn recover(
     start: Start,
     now: Now,
     rng: Prng,
     records: impl Iterator<Item = (Position, Record)>,
 ) -> Node {
-    let Start { config, identity, cluster, damage } = start;
     let records: Vec<(Position, Record)> = records.collect();
-    let ((mut found, moves), others) = (named(&records), Others::of(&records));
-    let Sorted { base_at, logged, orphans, quorums } =
-        Sorted::new(&config, records, &mut found, &moves);
+    let mut sorted = Sorted::new(&records);
+    for record in records.iter().cloned() {
+        sorted.take(&start.config, record, None).expect("only an engine fails");
+    }
+    rebuild(start, now, rng, &records, sorted)
+}
+
+/// The node of a log with this outline, all of whose records were sorted.
+pub(crate) fn rebuild(
+    start: Start,
+    now: Now,
+    rng: Prng,
+    outline: &[(Position, Record)],
+    sorted: Sorted,
+) -> Node {
+    let Start { config, identity, cluster, damage } = start;
+    let Sorted { found, moves, base_at, logged, orphans, quorums } = sorted;
+    let others = Others::of(outline);
     let base_at = others.oldest(base_at);
     let mut node = Node {
         config,
@@ -104,75 +107,6 @@ pub(crate) fn recover(
     };
     node.begin(now, found);
     node
-}
-
-/// What the records say beside what each group takes of them.
-#[derive(Debug, Default)]
-struct Sorted {
-    base_at: Position,
-    logged: u64,
-    orphans: BTreeSet<GroupId>,
-    quorums: Quorums,
-}
-
-impl Sorted {
-    /// Gives each group its records.
-    fn new(
-        config: &Config,
-        records: Vec<(Position, Record)>,
-        found: &mut BTreeMap<GroupId, Found>,
-        moves: &Moves,
-    ) -> Sorted {
-        let mut sorted = Sorted::default();
-        for (at, record) in records {
-            match record {
-                Record::Base { lost, .. } => {
-                    sorted.base_at = at;
-                    lost.into_iter().for_each(|lost| mark_lost(found, lost));
-                }
-                // One that is disowned does not come this far.
-                Record::Created(_) | Record::Disowned { .. } | Record::Dismissed => {}
-                Record::Peer(_) | Record::Noted { .. } | Record::Moves(_) | Record::Cluster(_) => {}
-                Record::Raft { group, record } => match found.get_mut(&group) {
-                    Some(found) => found.raft_record(at, record, &mut sorted.logged),
-                    None if moves.gone.contains_key(&group) => {}
-                    None => _ = sorted.orphans.insert(group),
-                },
-                Record::Quorum { group, record } => {
-                    let record = quorum::Logged::Versions(record);
-                    sorted.over_quorums((found, moves), config, (at, group), record);
-                }
-                Record::Register { group, record } => {
-                    let record = quorum::Logged::Registers(record);
-                    sorted.over_quorums((found, moves), config, (at, group), record);
-                }
-                Record::Chunk { group, index, seq, bytes } => {
-                    sorted.logged += bytes.len() as u64;
-                    if let Some(found) = found.get_mut(&group) {
-                        found.chunk(config, at, (index, seq), &bytes);
-                    }
-                }
-            }
-        }
-        sorted
-    }
-
-    /// A record of a replica over quorums.
-    fn over_quorums(
-        &mut self,
-        (found, moves): (&mut BTreeMap<GroupId, Found>, &Moves),
-        config: &Config,
-        (at, group): (Position, GroupId),
-        record: quorum::Logged,
-    ) {
-        self.quorums.mark(at, self.logged, config);
-        self.logged += record.size();
-        match found.get_mut(&group) {
-            Some(found) => found.quorum.push((at, record)),
-            None if moves.gone.contains_key(&group) => {}
-            None => _ = self.orphans.insert(group),
-        }
-    }
 }
 
 /// What the log says of peers and of the cluster.
@@ -220,97 +154,6 @@ impl Others {
     }
 }
 
-/// Which replicas exist. This comes first: the newest `Base` stands after records of groups that it names, whose
-/// snapshots are older than it is. And what is known of groups that were moved.
-fn named(records: &[(Position, Record)]) -> (BTreeMap<GroupId, Found>, Moves) {
-    let oldest = records.first().map_or(Position(0), |(at, _)| *at);
-    let mut found: BTreeMap<GroupId, Found> = BTreeMap::new();
-    let mut moves = Moves::default();
-    for (at, record) in records {
-        let (named, lost, since) = match record {
-            Record::Base { replicas, lost, .. } => (replicas.as_slice(), lost.as_slice(), oldest),
-            Record::Created(info) => (core::slice::from_ref(info), &[][..], *at),
-            Record::Moves(newest) => {
-                found.retain(|id, found| !newest.is_gone(*id, found.info.replica));
-                moves = newest.clone();
-                continue;
-            }
-            _ => continue,
-        };
-        for info in named.iter().chain(lost.iter().map(|lost| &lost.info)) {
-            match found.get_mut(&info.group) {
-                Some(known) if known.info.replica == info.replica => known.info = info.clone(),
-                _ => {
-                    let new = Found { since, ..Found::new(info.clone(), oldest) };
-                    found.insert(info.group, new);
-                }
-            }
-        }
-    }
-    (found, moves)
-}
-
-/// A `Base` names a replica that is lost; if it was not deleted since, it stays so.
-fn mark_lost(found: &mut BTreeMap<GroupId, Found>, Lost { info, place }: Lost) {
-    let held = found.get_mut(&info.group).filter(|held| held.info.replica == info.replica);
-    if let Some(found) = held {
-        found.damaged = Some(place);
-    }
-}
-
-impl Found {
-    fn new(info: Replica, at: Position) -> Found {
-        let kept = Kept::new(at, 0);
-        let (records, quorum) = (Vec::new(), Vec::new());
-        let (machine, staging, damaged) = (None, None, None);
-        Found { info, since: at, records, quorum, machine, kept, staging, damaged }
-    }
-
-    fn raft_record(&mut self, at: Position, record: raft::Record, logged: &mut u64) {
-        if at < self.since {
-            return;
-        }
-        if let raft::Record::Entries { entries } = &record {
-            *logged += entries.iter().map(|e| e.bytes() as u64).sum::<u64>();
-        }
-        if let raft::Record::Mark { mark, .. } = &record {
-            match self.staging.take() {
-                Some(Staging { loading, first, .. })
-                    if loading.index == mark.index && loading.whole() =>
-                {
-                    self.machine = Some(loading.machine);
-                    self.kept = Kept::new(first, *logged);
-                    // An older mark may have outlived the first chunks of its snapshot, which were released.
-                    self.damaged = None;
-                }
-                _ => {
-                    let id = self.info.group;
-                    let place =
-                        format!("group {id}: the snapshot up to {} is not whole", mark.index);
-                    self.damaged = Some(place);
-                }
-            }
-        }
-        self.records.push((at, record));
-    }
-
-    fn chunk(&mut self, config: &Config, at: Position, (index, seq): (u64, u64), bytes: &[u8]) {
-        if at < self.since {
-            return;
-        }
-        if seq == 0 {
-            // Positions name tables, since none is given twice; those made later count from another number.
-            let db = empty_db(config, &self.info, at.0);
-            let place = (self.info.group, index);
-            self.staging = Staging::begin(place, (at, bytes), db, config.planted).ok();
-        } else if let Some(staging) = &mut self.staging
-            && (staging.loading.index != index || staging.add(bytes).is_err())
-        {
-            self.staging = None; // Its mark, if one follows, will find it missing.
-        }
-    }
-}
-
 impl Node {
     /// With the replicas that the log gave back.
     fn begin(&mut self, now: Now, found: BTreeMap<GroupId, Found>) {
@@ -354,7 +197,14 @@ impl Node {
             raft.has_staged(staging.reached());
         }
         self.timers.set(Timer::Raft(id), raft.deadline());
-        self.hold(id, Group { staging, ..Group::new(found.info, raft, machine, found.kept) });
+        self.hold(
+            id,
+            Group {
+                staging,
+                tables: found.tables,
+                ..Group::new(found.info, raft, machine, found.kept)
+            },
+        );
     }
 
     fn first_machine(&mut self, info: &Replica) -> Machine {
@@ -383,6 +233,7 @@ impl Node {
             election: self.config.election,
             heartbeat: self.config.heartbeat,
             tell_within: self.config.heartbeat / 5,
+            spare_for: self.config.heartbeat / 10,
             // Small in the simulator, so that snapshots are sent and appends take several messages.
             keep_bytes: usize::try_from(self.config.snapshot_bytes)
                 .map_or(16 << 20, |b| b.min(16 << 20)),

@@ -86,6 +86,7 @@ impl Node {
         let Some(held) = self.groups.get(&group) else { return }; // Not created here yet, or damaged.
         let member = held.info.keyspace.node_of(sender) == Some(from);
         let expected = member && held.info.replica == to;
+        let expected = expected && !self.would_swamp(group, &message);
         if expected && !self.unsealed(from, group, &message, out) {
             self.drive(now, group, Input::Message { from: sender, message }, out);
         }

@@ -25,6 +25,8 @@ use wire::resp::Reply;
 const AHEAD: usize = 256;
 /// ... and how many keys at most.
 const KEYS_AHEAD: usize = 1024;
+/// A follower may always be so many bytes ahead of its engine.
+const LEAST_BACKLOG: u64 = 256 << 10;
 /// Every table has this much memory, however many there are.
 const LEAST_CACHE: u64 = 16 << 10;
 
@@ -126,7 +128,7 @@ impl Machine {
     }
 
     /// The table, if it is on disk.
-    fn table_mut(&mut self) -> Option<&mut Db> {
+    pub(crate) fn table_mut(&mut self) -> Option<&mut Db> {
         self.keys_mut().map(|keys| &mut keys.db).filter(|db| db.table_id().is_some())
     }
 
@@ -230,6 +232,31 @@ impl Node {
                 kept
             });
             self.weigh(id);
+        }
+    }
+
+    /// Whether a follower's engine is so far behind that this is to be lost, and sent again. Its log would take it at
+    /// once, and memory would hold what the engine has not taken.
+    pub(crate) fn would_swamp(&self, id: GroupId, message: &raft::Message) -> bool {
+        if !self.on_disk.contains(&id) {
+            return false;
+        }
+        let (group, limit) = (
+            &self.groups[&id],
+            self.cache_limit().max(self.config.snapshot_bytes / 2).max(LEAST_BACKLOG),
+        );
+        match message {
+            raft::Message::Append { entries, .. } => {
+                // Roughly: as if all that wait were like these.
+                let each =
+                    entries.iter().map(raft::Entry::bytes).sum::<usize>() / entries.len().max(1);
+                (each * group.queue.len()) as u64 > limit
+            }
+            raft::Message::Chunk { .. } => {
+                let staged = group.staging.as_ref().and_then(|it| it.loading.machine.keys());
+                staged.is_some_and(|keys| keys.db.is_behind(limit))
+            }
+            _ => false,
         }
     }
 

@@ -17,6 +17,7 @@ mod cluster;
 mod commands;
 mod compare;
 mod disks;
+mod etcd;
 mod evidence;
 mod explain;
 mod full;

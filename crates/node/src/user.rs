@@ -207,6 +207,12 @@ impl Rights {
                 return Err(Denied::Key(index));
             }
         }
+        let reaches_all = |one: &KeyPattern| {
+            matches!(&*one.pattern, b"*" | b"etcd:*") && one.read && (one.write || spec.is_read())
+        };
+        if spec.is_etcd() && args.len() > 1 && !self.keys.iter().any(reaches_all) {
+            return Err(Denied::Key(1));
+        }
         if matches!(spec.public_name(), "sort" | "sort_ro") && !self.may_read_all() {
             // BY and GET name keys by what they find.
             let strays = |i: &usize| match args.try_get(i + 1) {

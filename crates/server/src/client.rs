@@ -3,7 +3,7 @@
 use crate::conn::Conn;
 use crate::shard::{Served, Shard};
 use crate::socket::{Reading, Stream};
-use node::{ConnId, Request};
+use node::Request;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
@@ -20,10 +20,14 @@ pub(crate) const READ_BYTES: usize = 64 << 10;
 /// After an accept that failed (no file descriptors left), time for some to be closed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// A client that began a TLS handshake must end it in this time.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Accepts clients until the node drains.
-pub(crate) async fn accept<P: Served>(listener: TcpListener, shard: Rc<Shard<P>>) {
+pub(crate) async fn accept<P: Served>(
+    listener: TcpListener,
+    shard: Rc<Shard<P>>,
+    greet: fn(TcpStream, String, &Rc<Shard<P>>),
+) {
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -39,21 +43,23 @@ pub(crate) async fn accept<P: Served>(listener: TcpListener, shard: Rc<Shard<P>>
     }
 }
 
-fn greet<P: Served>(stream: TcpStream, address: String, shard: &Rc<Shard<P>>) {
-    if shard.clients.borrow().len() + shard.greeting.get() >= shard.max_clients {
+pub(crate) fn tune(stream: &TcpStream) -> io::Result<()> {
+    // Replies leave in one write per turn: waiting for more to send would only add to them.
+    stream.set_nodelay(true)?;
+    // A client that is gone without a word must not hold its place for ever.
+    socket2::SockRef::from(stream).set_keepalive(true)
+}
+
+/// Serves a Redis client that has connected, if there is room.
+pub(crate) fn greet<P: Served>(stream: TcpStream, address: String, shard: &Rc<Shard<P>>) {
+    if !shard.admits() {
         // A fresh socket takes these few bytes or is gone already.
         let _ = stream.try_write(b"-ERR max number of clients reached\r\n");
-        shard.refused.set(shard.refused.get() + 1);
         return;
     }
-    // Replies leave in one write per turn: waiting for more to send would only add to them.
-    if let Err(error) = stream.set_nodelay(true) {
+    if let Err(error) = tune(&stream) {
         tracing::debug!(client = address, %error, "client gone before it was served");
         return;
-    }
-    // A client that is gone without a word must not hold its place for ever.
-    if let Err(error) = socket2::SockRef::from(&stream).set_keepalive(true) {
-        tracing::debug!(client = address, %error, "no keepalive");
     }
     let Some(tls) = shard.links.tls.clone() else {
         return admit(Stream::Plain(stream), address, shard);
@@ -73,8 +79,7 @@ fn greet<P: Served>(stream: TcpStream, address: String, shard: &Rc<Shard<P>>) {
 
 /// Serves whoever is at the other end.
 pub(crate) fn admit<P: Served>(stream: Stream, address: String, shard: &Rc<Shard<P>>) {
-    let id = ConnId(shard.next_conn.get());
-    shard.next_conn.set(id.0 + 1);
+    let id = shard.new_conn();
     let (reading, writing) = stream.into_split();
     let conn = Rc::new(Conn::new(id, address, writing, shard.max_value));
     shard.clients.borrow_mut().insert(id, Rc::clone(&conn));

@@ -11,7 +11,7 @@ use crate::peer::Inbound;
 use crate::shard::{Parts, Served, Shard, Turns, report};
 use crate::tables::{self, TableThread};
 use crate::tls::Tls;
-use crate::{client, clock, http, peer};
+use crate::{client, clock, etcd, http, peer};
 use node::{Event, Invitation, Neighbours, Request};
 use protocol::Host;
 use std::io;
@@ -21,7 +21,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use stdx::{Duration, NodeId, Now, Prng};
-use storage::Log;
+use storage::{Engine, Log};
 use tokio::runtime::LocalOptions;
 use tokio::sync::Notify;
 
@@ -34,6 +34,7 @@ pub struct Listeners {
     client: TcpListener,
     peer: TcpListener,
     http: Option<TcpListener>,
+    etcd: Option<TcpListener>,
     addresses: Addresses,
 }
 
@@ -41,8 +42,9 @@ impl Listeners {
     /// Binds all addresses. Clients from elsewhere are only let in with a password (Redis' protected mode);
     /// the other two addresses are the operator's decision and draw a warning.
     pub fn bind(addresses: &Addresses, password: bool) -> Result<Listeners, StartError> {
-        if !addresses.client.ip().is_loopback() && !password {
-            return Err(StartError::Unprotected(addresses.client));
+        let mut for_clients = [addresses.client].into_iter().chain(addresses.etcd);
+        if let Some(open) = for_clients.find(|it| !it.ip().is_loopback() && !password) {
+            return Err(StartError::Unprotected(open));
         }
         for (what, address) in [("peer", Some(addresses.peer)), ("http", addresses.http)] {
             if let Some(address) = address.filter(|a| !a.ip().is_loopback()) {
@@ -52,6 +54,7 @@ impl Listeners {
         let client = bind("clients", addresses.client)?;
         let peer = bind("peers", addresses.peer)?;
         let http = addresses.http.map(|address| bind("http", address)).transpose()?;
+        let etcd = addresses.etcd.map(|address| bind("etcd clients", address)).transpose()?;
         let bound = |socket: &TcpListener| {
             socket.local_addr().map_err(|e| StartError::Machine("read a socket's address", e))
         };
@@ -59,8 +62,9 @@ impl Listeners {
             client: bound(&client)?,
             peer: bound(&peer)?,
             http: http.as_ref().map(bound).transpose()?,
+            etcd: etcd.as_ref().map(bound).transpose()?,
         };
-        Ok(Listeners { client, peer, http, addresses })
+        Ok(Listeners { client, peer, http, etcd, addresses })
     }
 
     /// Where they listen, with the ports the machine chose.
@@ -206,10 +210,12 @@ fn open(
     if let Some(invite) = invite.filter(|_| log.0.next() == log.1.start) {
         config.invitation = Some(invite(rng.next_u64()).map_err(StartError::NotInvited)?);
     }
-    let opened = node::start(log, config, clock::within(options.clock_error), rng, &mut |_, _| {});
+    let (mut engine, now) = (tables::engine(options)?, clock::within(options.clock_error));
+    let fill = &mut |ask| engine.carry_out(ask).map_err(|e| e.to_string());
+    let opened = node::start(log, config, now, rng, Some(fill), &mut |_, _| {});
     let node::Opened { host, log, events } = opened.map_err(|e| failed(&e))?;
     let (node, neighbours) = (host.core().identity().node, host.core().neighbours());
-    Ok(Opened { host, log, events, node, neighbours })
+    Ok(Opened { host, log, engine, events, node, neighbours })
 }
 
 /// Raises the limit of open files to what the machine allows: the usual soft limit of 1024 is for programs
@@ -227,6 +233,7 @@ fn raise_file_limit() {
 pub(crate) struct Opened<P: Served, J> {
     pub(crate) host: Host<P>,
     pub(crate) log: J,
+    pub(crate) engine: Engine<FileDisk>,
     pub(crate) events: Vec<Event>,
     /// Who it is: a node that has joined knows from its log.
     pub(crate) node: NodeId,
@@ -306,7 +313,7 @@ fn run<P: Served, J: Journal>(
     opened.events.into_iter().for_each(report);
     let metrics = LogMetrics::default();
     let log = LogThread::spawn(named("log", config), opened.log, metrics.clone());
-    let tables = TableThread::spawn(named("tables", config), tables::engine(options)?);
+    let tables = TableThread::spawn(named("tables", config), opened.engine);
     let identity = Identity::new(&config.cluster, opened.node);
     let links = Links::new(identity, tls.map(Rc::new), rng.fork(1));
     let shard = Rc::new(Shard::new(Parts {
@@ -326,7 +333,10 @@ fn run<P: Served, J: Journal>(
             .map_err(|e| StartError::Machine("hand a socket to the runtime", e))?;
         let inbound = Inbound::new(config.max_value);
         tokio::task::spawn_local(peer::accept(sockets.peer, inbound, Rc::clone(&shard)));
-        tokio::task::spawn_local(client::accept(sockets.client, Rc::clone(&shard)));
+        tokio::task::spawn_local(client::accept(sockets.client, Rc::clone(&shard), client::greet));
+        if let Some(listener) = sockets.etcd {
+            tokio::task::spawn_local(client::accept(listener, Rc::clone(&shard), etcd::greet));
+        }
         if let Some(listener) = sockets.http {
             let certified = options.tls.as_ref().is_some_and(|tls| tls.certified);
             http::serve(listener, (Rc::clone(&shard), certified), metrics);
@@ -343,6 +353,7 @@ struct Sockets {
     client: tokio::net::TcpListener,
     peer: tokio::net::TcpListener,
     http: Option<tokio::net::TcpListener>,
+    etcd: Option<tokio::net::TcpListener>,
 }
 
 fn sockets(listeners: Listeners) -> io::Result<Sockets> {
@@ -351,5 +362,6 @@ fn sockets(listeners: Listeners) -> io::Result<Sockets> {
         client: adopt(listeners.client)?,
         peer: adopt(listeners.peer)?,
         http: listeners.http.map(adopt).transpose()?,
+        etcd: listeners.etcd.map(adopt).transpose()?,
     })
 }

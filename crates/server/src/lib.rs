@@ -14,6 +14,7 @@
 //! | `journal` | the log thread |
 //! | `tables` | the thread of the tables on disk |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
+//! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
@@ -36,10 +37,12 @@ mod client;
 mod clock;
 mod conn;
 mod disk;
+mod etcd;
 mod greeting;
 mod handle;
 mod http;
 mod journal;
+mod lines;
 mod links;
 mod metrics;
 mod options;

@@ -17,6 +17,8 @@ pub struct Addresses {
     pub peer: SocketAddr,
     /// For `/metrics`, `/livez` and `/readyz`, if wanted.
     pub http: Option<SocketAddr>,
+    /// For etcd clients, if wanted.
+    pub etcd: Option<SocketAddr>,
 }
 
 /// What a node is started with.

@@ -6,6 +6,7 @@ use crate::clock;
 use crate::conn::Conn;
 use crate::handle::Progress;
 use crate::journal::{Job, LogThread};
+use crate::lines::Lines;
 use crate::links::Links;
 use crate::outbound::Outbound;
 use crate::tables::TableThread;
@@ -54,7 +55,8 @@ pub(crate) struct Shard<P: Protocol> {
     pub(crate) turned: Notify,
     pub(crate) clients: RefCell<BTreeMap<ConnId, Rc<Conn>>>,
     pub(crate) links: Links,
-    pub(crate) next_conn: Cell<u64>,
+    pub(crate) lines: Lines,
+    next_conn: Cell<u64>,
     pub(crate) max_clients: usize,
     pub(crate) max_value: usize,
     /// Clients that are still shaking hands.
@@ -82,6 +84,7 @@ impl<P: Served> Shard<P> {
             turned: Notify::new(),
             clients: RefCell::default(),
             links: parts.links,
+            lines: Lines::default(),
             next_conn: Cell::new(1),
             max_clients: parts.max_clients,
             max_value: parts.max_value,
@@ -91,6 +94,18 @@ impl<P: Served> Shard<P> {
             drained: Notify::new(),
             scratch: RefCell::new(vec![0; READ_BYTES].into_boxed_slice()),
         }
+    }
+
+    /// Whether there is room for another client; one that is turned away is counted.
+    pub(crate) fn admits(&self) -> bool {
+        let is_full = self.clients.borrow().len() + self.lines.count() + self.greeting.get()
+            >= self.max_clients;
+        self.refused.update(|refused| refused + u64::from(is_full));
+        !is_full
+    }
+
+    pub(crate) fn new_conn(&self) -> ConnId {
+        ConnId(self.next_conn.replace(self.next_conn.get() + 1))
     }
 
     /// Queues a request, waiting for room: whoever asks stops reading its socket meanwhile.
@@ -124,7 +139,12 @@ impl<P: Served> Shard<P> {
 
     /// Whether every client has all it asked for.
     fn quiet(&self) -> bool {
-        self.clients.borrow().values().all(|c| c.over() || (c.answered() && c.unwritten() == 0))
+        self.lines.are_quiet()
+            && self
+                .clients
+                .borrow()
+                .values()
+                .all(|c| c.over() || (c.answered() && c.unwritten() == 0))
     }
 }
 
@@ -211,7 +231,8 @@ impl<P: Served> Turns<P> {
         // The node hears of it and says so: elements that its clients waited for go to others.
         let until = clock::now().mono + FAREWELL;
         while clock::now().mono < until
-            && (shard.host.borrow().ready() || !shard.clients.borrow().is_empty())
+            && (shard.host.borrow().ready()
+                || shard.clients.borrow().len() + shard.lines.count() > 0)
         {
             let _ = tokio::time::timeout(Duration::from_millis(5), self.wait()).await;
             self.round();
@@ -320,8 +341,9 @@ impl<P: Served> Turns<P> {
         let of = |id| self.shard.clients.borrow().get(&id).cloned();
         match output {
             Output::Reply { conn, bytes, answered, report } => {
-                // A client that left before its answer came needs none.
-                let Some(conn) = of(conn) else { return };
+                let Some(conn) = of(conn) else {
+                    return self.shard.lines.answer(conn, (bytes, report));
+                };
                 if report {
                     conn.want_report();
                 }
@@ -330,7 +352,7 @@ impl<P: Served> Turns<P> {
                 }
             }
             Output::Close { conn, flush } => {
-                let Some(conn) = of(conn) else { return };
+                let Some(conn) = of(conn) else { return self.shard.lines.close(conn) };
                 if !flush {
                     conn.cut();
                     return;

@@ -1,6 +1,7 @@
 //! The machine around a core of a few verbs: what a client, a peer and an operator see of it.
 
 mod core;
+mod etcd;
 mod links;
 mod log;
 mod node;
@@ -22,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 fn any() -> Addresses {
     let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
-    Addresses { client: any, peer: any, http: Some(any) }
+    Addresses { client: any, peer: any, http: Some(any), etcd: Some(any) }
 }
 
 fn options(cluster: &str, node: u64, dir: &Path, members: Vec<::node::Member>) -> NodeOptions {
@@ -72,7 +73,8 @@ fn run(options: NodeOptions, listeners: Listeners) -> NodeHandle {
         let others = options.config.members.iter().filter(|member| member.node != me);
         let nodes = others.map(|member| (member.node, member.address.peer.clone())).collect();
         let neighbours = ::node::Neighbours { cluster: None, next: 0, nodes };
-        Ok(Opened { host, log, events: Vec::new(), node: me, neighbours })
+        let engine = crate::tables::engine(options)?;
+        Ok(Opened { host, log, engine, events: Vec::new(), node: me, neighbours })
     })
     .unwrap()
 }

@@ -208,9 +208,19 @@ impl Tls {
 
     /// A client's connection, once its handshake is over.
     pub(crate) async fn client(&self, stream: TcpStream) -> io::Result<Stream> {
-        let Loaded { anyone, certified, .. } = self.current();
-        let config = if self.options.certified { certified } else { anyone };
+        accept(stream, self.options.clients, self.for_clients()).await
+    }
+
+    /// The same of a client that must hear in the handshake that HTTP/2 is spoken.
+    pub(crate) async fn grpc_client(&self, stream: TcpStream) -> io::Result<Stream> {
+        let mut config = self.for_clients();
+        Arc::make_mut(&mut config).alpn_protocols = vec![b"h2".to_vec()];
         accept(stream, self.options.clients, config).await
+    }
+
+    fn for_clients(&self) -> Arc<ServerConfig> {
+        let Loaded { anyone, certified, .. } = self.current();
+        if self.options.certified { certified } else { anyone }
     }
 
     /// A link that a peer dialed.

@@ -6,7 +6,7 @@ use node::{Config, Content, Event, Group, GroupId, Invitation, Node, Packet, Rec
 use sim::{Boot, BootFailed, Booted, Start};
 use std::collections::BTreeMap;
 use stdx::{Bytes, NodeId, Planted, Prng};
-use storage::{Log, LogConfig};
+use storage::{Answer, Ask, Log, LogConfig};
 use wire::Batch;
 
 /// Starts nodes of one cluster and remembers what their logs hold.
@@ -21,6 +21,8 @@ pub(crate) struct NodeBoot {
     pub(crate) invitations: BTreeMap<NodeId, Invitation>,
     /// What each node's log says of each group.
     pub(crate) shadow: Shadow,
+    /// What each node's start has written to tables on disk: its engine begins with that.
+    pub(crate) filled: BTreeMap<NodeId, Vec<Ask>>,
     /// What starts have reported.
     pub(crate) events: Vec<(NodeId, Event)>,
 }
@@ -70,7 +72,16 @@ impl Boot for NodeBoot {
         // What a node has, after a crash, is what its log gives back.
         self.shadow.forget(start.node);
         let witness = &mut |at, record: &Record| self.shadow.record(start.node, at, record);
-        let opened = node::start(opened, config, start.now, start.rng, witness);
+        let filled = self.filled.entry(start.node).or_default();
+        filled.clear();
+        let engine = &mut |ask: Ask| {
+            let Ask::Write { table, batch, .. } = ask else {
+                panic!("a start only writes: {ask:?}")
+            };
+            filled.push(ask);
+            Ok(Some(Answer::Written { table, batch }))
+        };
+        let opened = node::start(opened, config, start.now, start.rng, Some(engine), witness);
         let mut opened = opened.map_err(|error| failed(&error))?;
         self.events.extend(opened.events.drain(..).map(|event| (start.node, event)));
         let durable = opened.host.durable();

@@ -39,11 +39,11 @@ impl Engines {
         self.of.remove(&node);
     }
 
-    /// When the answer is heard, if there is one.
+    /// When the answer is heard, if there is one. `filled`: what the node's start has written.
     fn carry_out(
         &mut self,
         node: NodeId,
-        ask: Ask,
+        (filled, ask): (Vec<Ask>, Ask),
         now: Instant,
     ) -> Result<Option<Instant>, String> {
         let config =
@@ -57,6 +57,9 @@ impl Engines {
                 self.of.entry(node).or_insert(beside)
             }
         };
+        for ask in filled {
+            beside.engine.carry_out(ask).map_err(|error| error.to_string())?;
+        }
         let answer = beside.engine.carry_out(ask).map_err(|error| error.to_string())?;
         let Some(answer) = answer else { return Ok(None) };
         beside.answers.push_back(answer);
@@ -78,7 +81,14 @@ impl Run<'_> {
         if kind != "other" {
             self.counters.add(kind, 1);
         }
-        let due = self.engines.carry_out(node, ask, self.world.now()).map_err(Verdict::Unsafe)?;
+        let filled = self.world.boot_mut().filled.remove(&node).unwrap_or_default();
+        if !filled.is_empty() {
+            self.counters.add("tables on disk filled by a start", 1);
+        }
+        let due = self
+            .engines
+            .carry_out(node, (filled, ask), self.world.now())
+            .map_err(Verdict::Unsafe)?;
         if let Some(due) = due {
             self.world.at(due, Token::Engine(node).pack());
         }

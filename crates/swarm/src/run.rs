@@ -182,6 +182,7 @@ impl<'a> Run<'a> {
             upgrades: setup.profile == Profile::Upgrades,
             invitations: Default::default(),
             shadow: Shadow::default(),
+            filled: Default::default(),
             events: Vec::new(),
         };
         let mut world = World::new(plan.seed, setup.world, boot);

@@ -4,6 +4,7 @@ mod bits;
 mod blocking;
 mod choose;
 mod dump;
+mod etcd;
 mod expiry;
 mod gateway;
 mod generic;
@@ -30,7 +31,7 @@ use core::ops::Range;
 use wire::resp::{Args, Reply};
 
 /// Every family's rows.
-pub(crate) static FAMILIES: [&[Spec]; 26] = [
+pub(crate) static FAMILIES: [&[Spec]; 27] = [
     set::ROWS,
     strings::ROWS,
     generic::ROWS,
@@ -57,6 +58,7 @@ pub(crate) static FAMILIES: [&[Spec]; 26] = [
     scripts::ROWS,
     gateway::cluster::ROWS,
     dump::ROWS,
+    etcd::ROWS,
 ];
 
 /// Writes a family's rows, each on a few lines. All need the same feature level, 0 if it is not said, and all may wait

@@ -125,7 +125,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
     /// One command. An error of this kind is about the call, not from the command.
     fn execute(&mut self, args: &Args) -> Answer {
         let unknown = "ERR Unknown Redis command called from script";
-        let spec = lookup(args.name()).ok_or(unknown)?;
+        let spec = known(args).ok_or(unknown)?;
         if spec.has("noscript") || matches!(spec.group, Group::Scripting | Group::Cluster) {
             return Err("ERR This Redis command is not allowed from script".into());
         }
@@ -261,8 +261,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
     fn may_call(&self, given: &[Value]) -> Result<Value, &'static str> {
         let Some(caller) = &self.caller else { return Ok(Value::Bool(true)) };
         let args = command(given)?;
-        let spec =
-            lookup(args.name()).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
+        let spec = known(&args).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
         if !arity_ok(spec, &args) {
             return Err("ERR Wrong number of args for redis.acl_check_cmd()");
         }
@@ -363,4 +362,9 @@ impl Host for Redis<'_, '_, '_> {
         };
         Ok(vec![value])
     }
+}
+
+/// Scripts in the log must hear the same on nodes of every level, also on those that know no commands of etcd.
+fn known(args: &Args) -> Option<&'static Spec> {
+    lookup(args.name()).filter(|spec| !spec.is_etcd())
 }

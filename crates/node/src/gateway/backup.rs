@@ -20,6 +20,7 @@ const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000>
                      WITH [R=n] [W=n] [CONTEXT=...] command | SESSION ON [ryw] [mr] [mw] [wfr] | SESSION TOKEN | \
                      SESSION FROM token | SESSION OFF | EVIDENCE ON | OFF | LAST | BACKUP BEGIN keyspace | \
                      BACKUP CHUNK seq | BACKUP END | BACKUP LOG keyspace index term tail upto | \
+                     BACKUP HOLD keyspace milliseconds | \
                      RESTORE CREATE keyspace [clause ...] | RESTORE STATUS keyspace | \
                      RESTORE CHUNK keyspace backup seq time part [part ...] | \
                      RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace";
@@ -126,6 +127,11 @@ impl Node {
         } else if args.is(2, "log") && args.len() == 8 {
             let (index, term, tail) = (number(&args, 4)?, number(&args, 5)?, number(&args, 6)?);
             Export::Log { after: Place { index, term, tail }, upto: number(&args, 7)? }
+        } else if args.is(2, "hold") && args.len() == 5 {
+            if let Some(early) = self.too_early(Some((6, "a backup of one moment"))) {
+                return self.refresh_or(now, id, args, early, out);
+            }
+            Export::Hold { millis: number(&args, 4)? }
         } else {
             return Err(Reply::err(USAGE));
         };

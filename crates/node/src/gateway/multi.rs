@@ -51,7 +51,7 @@ impl Conn {
         ];
         let pauses = spec.name == "client" && args.is(1, "pause") && args.len() <= 4;
         let free = pauses || free.contains(&spec.name);
-        if matches!(spec.run, Run::Gateway) && !free {
+        if matches!(spec.run, Run::Gateway) && !free || spec.is_etcd() {
             let name = spec.name.to_uppercase();
             return Err(Reply::err(format!("ERR {name} is not allowed in transactions")));
         }

@@ -9,19 +9,12 @@ use crate::catalog::CATALOG_GROUP;
 use crate::evidence::Evidence;
 use crate::level::Early;
 use crate::message::GroupId;
-use crate::proposal::{Item, Operation};
+use crate::proposal::Operation;
 use crate::state::Node;
 use data::{Context, Db, Run, Spec};
 use protocol::Effects;
 use stdx::{Duration, Instant, Now};
 use wire::resp::{Args, Reply};
-
-/// At most this many commands travel as one batch.
-const BATCH_COMMANDS: usize = 1024;
-/// Room is made at once for so many of them: those behind may go to another group.
-const FORESEEN: usize = 32;
-/// A batch takes no further command once it has this many bytes.
-const BATCH_BYTES: usize = 1 << 20;
 
 /// A valid command and how to execute it.
 pub(crate) type Known = (&'static Spec, Args);
@@ -238,54 +231,6 @@ impl Node {
                 Ok(())
             }
         }
-    }
-
-    /// A command and those queued behind it that go to the same group; their request, and whether it writes.
-    fn gather(
-        &mut self,
-        now: Now,
-        (id, group): (ConnId, GroupId),
-        (spec, args): Known,
-    ) -> (Vec<Args>, Operation, bool) {
-        let most = if self.is_singled_out(id) { 1 } else { BATCH_COMMANDS };
-        let room = 1 + self.gateway.conns[&id].queue.len().min(FORESEEN);
-        let (mut commands, mut items) = (Vec::with_capacity(room), Vec::with_capacity(room));
-        let (mut next, mut write, mut bytes) = (Some((spec, args)), false, 0);
-        while let Some((spec, args)) = next.take() {
-            let sent = self.for_group(group, spec, &args);
-            write |= spec.is_write();
-            bytes += sent.bytes_len();
-            commands.push(args);
-            items.push(Item::Command(sent));
-            if commands.len() < most && bytes < BATCH_BYTES {
-                next = self.next_for(now, id, group);
-            }
-        }
-        (commands, Operation::Batch(items), write)
-    }
-
-    /// Takes a connection's next command, if it may travel to this group with those before it.
-    fn next_for(&mut self, now: Now, id: ConnId, group: GroupId) -> Option<Known> {
-        let conn = &self.gateway.conns[&id];
-        let next = conn.queue.front()?;
-        let spec = data::lookup(next.name())?;
-        let data = matches!(spec.run, Run::Read(_) | Run::Write(_))
-            && spec.level <= self.level
-            && !data::may_wait(spec, next)
-            && !self.gateway.pause.is_some_and(|pause| pause.holds(next, None));
-        if !data || !data::arity_ok(spec, next) || conn.muted != super::Muted::No {
-            return None;
-        }
-        if self.route_of(&conn.keyspace, spec, next) != Route::One(group)
-            || self.catalog().has_users() && !self.permits(id, spec, next)
-            || self.lacks_function(spec.name, next)
-        {
-            return None; // Taken by itself, it is refused in its turn.
-        }
-        let conn = self.gateway.conns.get_mut(&id).expect("pumped");
-        let next = conn.queue.pop_front().expect("looked at it");
-        self.tell_monitors(now, id, spec, &next);
-        Some((spec, next))
     }
 
     /// A command for a `db<number>` that nobody has declared, as far as this node knows.

@@ -63,6 +63,11 @@ impl Node {
         let Some(args) = self.when_fresh(now, id, (args, Some(level)), out)? else {
             return Ok(());
         };
+        if name == data::etcd::KEYSPACE && super::route::in_one_log(self.catalog()).is_ok() {
+            return Err(Reply::err(
+                "ERR keyspace etcd is not split: the revisions of its clients are those of one log",
+            ));
+        }
         let change = Change::Cut { name: name.clone(), cut: cut.clone() };
         self.foresee(now, change.clone())?;
         if preview {

@@ -2,7 +2,7 @@
 
 use super::spread::{Merge, Shares};
 use crate::catalog::{Catalog, Keyspace};
-use crate::contract::{Replication, check_name, keyspace_of};
+use crate::contract::{PartitionBy, Replication, TableKind, check_name, keyspace_of};
 use crate::message::GroupId;
 use crate::quorum::is_leaderless;
 use alloc::collections::BTreeMap;
@@ -134,6 +134,9 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
         let groups = groups.map(|(_, partition)| (partition.group, Vec::new()));
         return Ok(Route::Many(groups.collect(), Merge::AllOk));
     }
+    if spec.is_etcd() {
+        return in_one_log(catalog);
+    }
     let mut positions = data::keys(spec, args);
     let Some(first) = positions.next() else {
         let named = named_by_pattern(spec, args).and_then(|name| catalog.get(name));
@@ -160,6 +163,24 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
         (_, None) => Ok(gathered(catalog, spec, places)),
         _ => Err(cross(catalog, places.keys().copied())),
     }
+}
+
+/// Revisions of etcd are indexes of one log, and its ranges are read from one table.
+pub(super) fn in_one_log(catalog: &Catalog) -> Result<Route, Reply> {
+    let keyspace =
+        catalog.get(data::etcd::KEYSPACE).ok_or_else(|| Reply::err(data::etcd::UNDECLARED))?;
+    serves(catalog, keyspace)?;
+    let Keyspace { name, contract, partitions, reshard, .. } = keyspace;
+    let is_fixed = matches!(contract.partition_by, PartitionBy::Modulo | PartitionBy::Ring)
+        && reshard.is_none();
+    let is_raft = matches!(contract.replication, Replication::Raft { .. });
+    if is_raft && is_fixed && contract.partitions == 1 && contract.table == TableKind::Memory {
+        return Ok(Route::One(partitions[0].group));
+    }
+    Err(Reply::err(format!(
+        "ERR keyspace {name} cannot serve etcd clients: they need REPLICATION raft, TABLE memory and one partition \
+         that is never split, as KEYSPACE CREATE etcd declares"
+    )))
 }
 
 /// Where a command goes whose keys are in these groups.

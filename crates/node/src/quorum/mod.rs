@@ -106,7 +106,7 @@ pub(crate) struct Member {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quorums {
     pub(crate) members: BTreeMap<GroupId, Box<Member>>,
-    unlisted: Unlisted,
+    pub(crate) unlisted: Unlisted,
     /// On the catalog's leader, by keyspace.
     handing: BTreeMap<String, handover::Handing>,
     /// What the catalog said last of where keys have gone, and since which index.

@@ -36,7 +36,7 @@ pub(super) fn of_versions(spec: &Spec) -> Offer {
     match (spec.run, spec.name) {
         (_, "scan" | "keys" | "dbsize" | "randomkey") => Offer::Walks,
         (_, "flushdb" | "flushall") => Offer::Clears,
-        (Run::Read(_), _) if !spec.keys.is_empty() => Offer::Reads,
+        (Run::Read(_), _) if !spec.keys.is_empty() && !spec.is_etcd() => Offer::Reads,
         (Run::Write(_), "set" | "setex" | "psetex") => Offer::Sets,
         (Run::Write(_), "del" | "unlink") => Offer::Deletes,
         (Run::Write(_), _) => Offer::Refused(READS_THEN_WRITES),

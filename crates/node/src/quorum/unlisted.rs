@@ -12,7 +12,7 @@ use wire::resp::Args;
 
 /// By name.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Unlisted(BTreeMap<String, Parts>);
+pub(crate) struct Unlisted(BTreeMap<String, Parts>);
 
 #[derive(Clone, Debug)]
 struct Parts {
@@ -28,6 +28,10 @@ fn numbered(name: &str) -> (&str, u32) {
 }
 
 impl Unlisted {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// A partition is served here.
     pub(super) fn add(&mut self, it: &Served) {
         let (name, number) = numbered(&it.name);
@@ -46,7 +50,7 @@ impl Unlisted {
 
     /// Where a command goes whose keys are all in one of these, or that is about all keys of one.
     pub(super) fn route(&self, catalog: &Catalog, spec: &Spec, args: &Args) -> Option<Route> {
-        if self.0.is_empty() {
+        if self.is_empty() {
             return None;
         }
         // Where keys have changed hands only the catalog knows the way; it was saved for that (`slices`).

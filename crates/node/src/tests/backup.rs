@@ -496,3 +496,25 @@ fn a_restored_time_does_not_go_back() {
     assert!(replay.keys() > 50);
     assert!(matches!(replay.apply(b"\x09\x01", 9), Err(crate::ReplayError::Unreadable(_))));
 }
+
+#[test]
+fn a_hold_keeps_writes_back_for_a_second_at_most_and_keys_expire_meanwhile() {
+    let mut trio = Trio::new();
+    let hold = |trio: &mut Trio| -> Vec<u64> {
+        let said = trio.run(0, 1, &["ATOLL BACKUP HOLD default 99999"]);
+        said.split(' ').filter_map(|word| word.strip_prefix(':')?.parse().ok()).collect()
+    };
+    trio.run(0, 1, &["ATOLL BACKUP HOLD default 0", "SET brief 1 PX 100"]);
+    let (before, since) = (hold(&mut trio), trio.now);
+    let commands = vec![["SET", "held", "1"].iter().collect()];
+    trio.ask(1, Request::Commands { conn: ConnId(2), commands });
+    while trio.now < since + 500_000_000 {
+        trio.turn();
+    }
+    assert_eq!(trio.run(2, 1, &["EXISTS brief held"]), ":0");
+    let (after, since) = (hold(&mut trio), trio.now);
+    assert!(after[0] > before[0] && after[1] == before[0], "{before:?}, then {after:?}");
+    assert_eq!(trio.run(2, 1, &["INCR held"]), ":2");
+    assert!(trio.now - since < 1_400_000_000, "{} ns", trio.now - since);
+    assert!(hold(&mut trio)[1] > after[0]);
+}

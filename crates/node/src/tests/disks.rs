@@ -272,3 +272,49 @@ fn without_levels_an_older_copy_is_refused_and_told() {
     assert!(refusals[0].contains("restored from an older copy"), "{refusals:?}");
     assert_eq!(trio.run((n + 1) % 3, 1, &["SET b 2", "GET a"]), "+OK $1 1");
 }
+
+#[test]
+fn a_start_keeps_no_more_of_a_table_on_disk_in_memory_than_a_running_node() {
+    let config = |n| on_disk(Config { snapshot_bytes: 32 << 10, ..config(n) });
+    let (mut trio, value) = (Trio::with(256 << 10, config), "v".repeat(1_000));
+    for key in 0..300 {
+        assert_eq!(trio.run(0, 1, &[&format!("SET {key} {value}")]), "+OK");
+    }
+    for n in 0..3 {
+        trio.restart_on(n, config(n as u64 + 1), |disk, _| disk);
+        let machine = &trio.nodes[n].0.core().groups[&DEFAULT_GROUP].machine;
+        let (all, in_memory) = (machine.bytes(), machine.in_memory());
+        assert!(all > 100_000 && in_memory <= 4096, "{in_memory} of {all} bytes");
+    }
+    for key in 0..300 {
+        assert_eq!(trio.run(1, 1, &[&format!("STRLEN {key}")]), ":1000");
+    }
+}
+
+#[test]
+fn a_follower_whose_engine_hangs_takes_no_more_than_it_may_hold() {
+    let config = |n| on_disk(Config { snapshot_bytes: 256 << 10, ..config(n) });
+    let (mut trio, value) = (Trio::with(256 << 10, config), "v".repeat(20_000));
+    trio.run(0, 1, &["SET first 1"]);
+    fn group(trio: &Trio, n: usize) -> &crate::Group {
+        &trio.nodes[n].0.core().groups[&DEFAULT_GROUP]
+    }
+    let leader = (0..3).find(|n| group(&trio, *n).raft.is_leading()).unwrap();
+    let slow = (leader + 1) % 3;
+    let table = storage::TableId { group: 99, serial: 0 };
+    trio.engines[slow].1.push_front((u64::MAX, Answer::Written { table, batch: 0 }));
+    for key in 0..100 {
+        assert_eq!(trio.run(leader, 1, &[&format!("SET {key} {value}")]), "+OK");
+        (0..20).for_each(|_| trio.turn());
+        let it = group(&trio, slow);
+        let staged = it.staging.as_ref().map_or(0, |it| it.loading.machine.in_memory());
+        let held = it.queue.len() as u64 * 20_000 + staged + it.machine.in_memory();
+        assert!(held < 1_000_000, "{held} bytes after {key} keys");
+    }
+    trio.engines[slow].1.pop_front();
+    let caught_up = |_| {
+        trio.turn();
+        group(&trio, slow).machine.applied() == group(&trio, leader).machine.applied()
+    };
+    assert!((0..20_000).any(caught_up));
+}

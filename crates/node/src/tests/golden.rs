@@ -105,6 +105,7 @@ fn backups() -> Vec<(&'static str, Operation)> {
         ("export chunk", Operation::Export(Export::Chunk { backup: 5, seq: 1 })),
         ("export end", Operation::Export(Export::End { backup: 5 })),
         ("export log", Operation::Export(Export::Log { after, upto: 8 })),
+        ("export hold", Operation::Export(Export::Hold { millis: 100 })),
     ]
 }
 

@@ -179,3 +179,23 @@ fn a_prefix_is_looked_for_in_every_partition() {
     trio.turns(50);
     assert_eq!(trio.run(0, 1, &["GET user:1", "DBSIZE"]), "$1 z :0");
 }
+
+#[test]
+fn a_run_of_like_commands_ends_where_a_key_lives_elsewhere() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["KEYSPACE CREATE one", "KEYSPACE CREATE many PARTITIONS 4"]);
+    let prefixes = ["one:", "", "many:", "none:", "one:"];
+    let keys: Vec<String> = (0..60).map(|n| format!("{}{n}", prefixes[n / 12])).collect();
+    trio.run_all(
+        0,
+        crate::ConnId(1),
+        keys.iter().map(|key| ["SET", key, "v"].iter().collect()).collect(),
+    );
+    for key in keys {
+        assert_eq!(trio.run(1, 1, &[&format!("GET {key}")]), "$1 v", "{key}");
+    }
+    trio.run(0, 1, &["ACL SETUSER a on >x ~one:1* +@all", "AUTH a x"]);
+    assert!(
+        trio.run(0, 1, &["GET one:1", "GET one:10", "GET one:2"]).starts_with("$1 v $1 v -NOPERM")
+    );
+}

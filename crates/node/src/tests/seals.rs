@@ -65,9 +65,13 @@ impl Trio {
         let now = Now { mono: Instant(self.now), wall: WallClock(1_000_000), ..Now::default() };
         let log_config = LogConfig { segment_bytes: 256 << 10, ..LogConfig::default() };
         let disk = change(log.into_disk(), log_config);
-        let opened = crate::open(disk, log_config, config, now, Prng::new(77)).unwrap();
-        self.nodes.insert(n, (opened.host, opened.log));
         self.engines[n] = engine();
+        let fill = &mut |ask| self.engines[n].0.carry_out(ask).map_err(|error| error.to_string());
+        let log = Log::open(disk, log_config).unwrap();
+        let opened =
+            crate::start(log, config, now, Prng::new(77 + n as u64), Some(fill), &mut |_, _| {})
+                .unwrap();
+        self.nodes.insert(n, (opened.host, opened.log));
         for conn in 1..=2 {
             self.ask(n, Request::Open { conn: ConnId(conn), address: "10.0.0.1:9".into() });
         }

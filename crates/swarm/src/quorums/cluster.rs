@@ -74,8 +74,14 @@ impl Boot for Nodes {
         let log = LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() };
         let opened = Log::open(start.disk, log).map_err(|error| failed(error.to_string()))?;
         let recovered = opened.1.next;
-        let node =
-            node::start(opened, config(start.node, self), start.now, start.rng, &mut |_, _| {});
+        let node = node::start(
+            opened,
+            config(start.node, self),
+            start.now,
+            start.rng,
+            None,
+            &mut |_, _| {},
+        );
         let node = node.map_err(|error| failed(error.to_string()))?;
         let durable = node.host.durable();
         Ok(Booted { core: node.host.into_core(), log: node.log, recovered, durable })

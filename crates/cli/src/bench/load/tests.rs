@@ -22,8 +22,10 @@ fn plan(words: &[&str]) -> Plan {
 
 fn cluster(dir: &std::path::Path) -> Vec<NodeHandle> {
     let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
-    let bind =
-        |_| Listeners::bind(&Addresses { client: any, peer: any, http: None }, false).unwrap();
+    let bind = |_| {
+        Listeners::bind(&Addresses { client: any, peer: any, http: None, etcd: None }, false)
+            .unwrap()
+    };
     let listeners: Vec<Listeners> = (0..3).map(bind).collect();
     let addresses: Vec<Addresses> = listeners.iter().map(Listeners::addresses).collect();
     let id = |at: usize| NodeId(at as u64 + 1);

@@ -1,0 +1,112 @@
+//! Which commands of a pipeline travel together.
+
+use super::pump::Known;
+use super::route::Route;
+use crate::api::ConnId;
+use crate::message::GroupId;
+use crate::proposal::{Item, Operation};
+use crate::state::Node;
+use data::{Group, Keys, Run, Spec};
+use stdx::Now;
+use wire::resp::Args;
+
+/// At most this many commands travel as one batch.
+const BATCH_COMMANDS: usize = 1024;
+/// Room is made at once for so many of them: those behind may go to another group.
+const FORESEEN: usize = 32;
+/// A batch takes no further command once it has this many bytes.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// The part of a command's first key that may name a keyspace.
+fn prefix(args: &Args) -> Option<&[u8]> {
+    let key = args.get(1);
+    key.iter().position(|byte| *byte == b':').map(|colon| &key[..colon])
+}
+
+impl Node {
+    /// A command and those queued behind it that go to the same group; their request, and whether it writes.
+    pub(super) fn gather(
+        &mut self,
+        now: Now,
+        (id, group): (ConnId, GroupId),
+        (spec, args): Known,
+    ) -> (Vec<Args>, Operation, bool) {
+        // A request of etcd has a revision, and so an entry, of its own.
+        let most = if self.is_singled_out(id) || spec.is_etcd() { 1 } else { BATCH_COMMANDS };
+        let room = 1 + self.gateway.conns[&id].queue.len().min(FORESEEN);
+        let (mut commands, mut items) = (Vec::with_capacity(room), Vec::with_capacity(room));
+        let (mut next, mut write, mut bytes) = (Some((spec, args)), false, 0);
+        while let Some((spec, args)) = next.take() {
+            let sent = self.for_group(group, spec, &args);
+            write |= spec.is_write();
+            bytes += sent.bytes_len();
+            items.push(Item::Command(sent));
+            commands.push(args);
+            if let [_, second] = &commands[..]
+                && self.speaks_for_its_like(id, spec, second)
+            {
+                let (model, queue) = (second.clone(), &mut self.conn(id).queue);
+                let like = (model.len(), model.name(), prefix(&model));
+                let is_like = |it: &mut Args| {
+                    it.len() == like.0 && (it.name(), prefix(it)) == (like.1, like.2)
+                };
+                while commands.len() < most
+                    && bytes < BATCH_BYTES
+                    && let Some(args) = queue.pop_front_if(is_like)
+                {
+                    bytes += args.bytes_len();
+                    items.push(Item::Command(args.clone()));
+                    commands.push(args);
+                }
+            }
+            if commands.len() < most && bytes < BATCH_BYTES {
+                next = self.next_for(now, id, group);
+            }
+        }
+        (commands, Operation::Batch(items), write)
+    }
+
+    /// Takes a connection's next command, if it may travel to this group with those before it.
+    fn next_for(&mut self, now: Now, id: ConnId, group: GroupId) -> Option<Known> {
+        let conn = &self.gateway.conns[&id];
+        let next = conn.queue.front()?;
+        let spec = data::lookup(next.name())?;
+        let data = matches!(spec.run, Run::Read(_) | Run::Write(_))
+            && !spec.is_etcd()
+            && spec.level <= self.level
+            && !data::may_wait(spec, next)
+            && !self.gateway.pause.is_some_and(|pause| pause.holds(next, None));
+        if !data || !data::arity_ok(spec, next) || conn.muted != super::Muted::No {
+            return None;
+        }
+        if self.route_of(&conn.keyspace, spec, next) != Route::One(group)
+            || self.catalog().has_users() && !self.permits(id, spec, next)
+            || self.lacks_function(spec.name, next)
+        {
+            return None; // Taken by itself, it is refused in its turn.
+        }
+        let conn = self.gateway.conns.get_mut(&id).expect("pumped");
+        let next = conn.queue.pop_front().expect("looked at it");
+        self.tell_monitors(now, id, spec, &next);
+        Some((spec, next))
+    }
+
+    /// Whether a command that has joined a batch speaks for all like it: those with its name, its length and its
+    /// [`prefix`]. Most pipelines are such runs, and to look at each command takes longer than to execute it.
+    fn speaks_for_its_like(&self, id: ConnId, spec: &Spec, args: &Args) -> bool {
+        let one_key =
+            matches!(spec.keys, [Keys { first: 1, last: 0, counted: false, behind: None, .. }]);
+        let is_plain = one_key && matches!(spec.group, Group::String | Group::Hash);
+        let catalog = self.catalog();
+        if !is_plain
+            || catalog.has_users()
+            || !self.gateway.monitors.is_empty()
+            || !self.quorums.unlisted.is_empty()
+        {
+            return false;
+        }
+        let named = data::keyspace_of(args.get(1)).and_then(|name| catalog.get(name));
+        let home = named.or_else(|| catalog.get(&self.gateway.conns[&id].keyspace));
+        home.is_some_and(|it| it.partitions.len() == 1 && it.reshard.is_none())
+    }
+}

@@ -1,0 +1,263 @@
+//! The records of the log, given to their groups one by one. The log may be larger than memory, so it is read twice:
+//! first for its outline, which says what exists; then whole, while tables on disk go to their engine chunk by chunk.
+
+use super::empty_db;
+use crate::api::Config;
+use crate::machine::Machine;
+use crate::message::{GroupId, Lost, Record, Replica};
+use crate::moves::Moves;
+use crate::open::Engine;
+use crate::quorum::{self, Quorums};
+use crate::snapshot::Kept;
+use crate::staging::Staging;
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::ops::Range;
+use stdx::Position;
+use storage::TableId;
+
+/// Whether a record belongs to the outline of a log, as its first one does in any case.
+pub(crate) fn outlines(record: &Record) -> bool {
+    match record {
+        Record::Raft { record, .. } => matches!(record, raft::Record::Mark { .. }),
+        Record::Chunk { seq, .. } => *seq == 0,
+        Record::Quorum { .. } | Record::Register { .. } => false,
+        _ => true,
+    }
+}
+
+/// What the log says of one group.
+#[derive(Debug)]
+pub(super) struct Found {
+    pub(super) info: Replica,
+    /// Records before this are of a replica that was deleted.
+    since: Position,
+    /// Where the last snapshot with a mark stands, and where the last of all begins: no other is loaded.
+    marked: Range<Position>,
+    begun: Position,
+    /// Its tables that the engine knows.
+    pub(super) tables: BTreeSet<TableId>,
+    pub(super) records: Vec<(Position, raft::Record)>,
+    /// Those of a replica over quorums.
+    pub(super) quorum: Vec<(Position, quorum::Logged)>,
+    pub(super) machine: Option<Machine>,
+    pub(super) kept: Kept,
+    pub(super) staging: Option<Staging>,
+    pub(super) damaged: Option<String>,
+}
+
+/// What the records so far say.
+#[derive(Debug, Default)]
+pub(crate) struct Sorted {
+    pub(super) found: BTreeMap<GroupId, Found>,
+    pub(super) moves: Moves,
+    pub(super) base_at: Position,
+    pub(super) logged: u64,
+    pub(super) orphans: BTreeSet<GroupId>,
+    pub(super) quorums: Quorums,
+}
+
+impl Sorted {
+    /// Before the first record of a log with this outline.
+    pub(crate) fn new(outline: &[(Position, Record)]) -> Sorted {
+        let (mut found, moves) = named(outline);
+        for (at, record) in outline {
+            let (Record::Chunk { group, .. } | Record::Raft { group, .. }) = record else {
+                continue;
+            };
+            let Some(found) = found.get_mut(group) else { continue };
+            match record {
+                Record::Chunk { seq: 0, .. } => found.begun = *at,
+                Record::Raft { record: raft::Record::Mark { .. }, .. } => {
+                    found.marked = found.begun..*at;
+                }
+                _ => {}
+            }
+        }
+        Sorted { found, moves, ..Sorted::default() }
+    }
+
+    /// Takes the next record. Without an engine, tables on disk stay in memory until the node's first steps.
+    pub(crate) fn take(
+        &mut self,
+        config: &Config,
+        (at, record): (Position, Record),
+        engine: Option<&mut Engine<'_>>,
+    ) -> Result<(), String> {
+        match record {
+            Record::Base { lost, .. } => {
+                self.base_at = at;
+                lost.into_iter().for_each(|lost| mark_lost(&mut self.found, lost));
+            }
+            // One that is disowned does not come this far.
+            Record::Created(_) | Record::Disowned { .. } | Record::Dismissed => {}
+            Record::Peer(_) | Record::Noted { .. } | Record::Moves(_) | Record::Cluster(_) => {}
+            Record::Raft { group, record } => match self.found.get_mut(&group) {
+                Some(found) => found.raft_record(at, record, &mut self.logged),
+                None => self.orphaned(group),
+            },
+            Record::Quorum { group, record } => {
+                self.over_quorums(config, (at, group), quorum::Logged::Versions(record));
+            }
+            Record::Register { group, record } => {
+                self.over_quorums(config, (at, group), quorum::Logged::Registers(record));
+            }
+            Record::Chunk { group, index, seq, bytes } => {
+                self.logged += bytes.len() as u64;
+                let share = config.tables.cache / self.found.len().max(1) as u64;
+                let Some(found) = self.found.get_mut(&group) else { return Ok(()) };
+                found.chunk(config, at, (index, seq), &bytes);
+                return engine.map_or(Ok(()), |engine| found.spill(share, engine));
+            }
+        }
+        Ok(())
+    }
+
+    /// A record of a replica over quorums.
+    fn over_quorums(
+        &mut self,
+        config: &Config,
+        (at, group): (Position, GroupId),
+        record: quorum::Logged,
+    ) {
+        self.quorums.mark(at, self.logged, config);
+        self.logged += record.size();
+        match self.found.get_mut(&group) {
+            Some(found) => found.quorum.push((at, record)),
+            None => self.orphaned(group),
+        }
+    }
+
+    fn orphaned(&mut self, group: GroupId) {
+        if !self.moves.gone.contains_key(&group) {
+            self.orphans.insert(group);
+        }
+    }
+}
+
+/// Which replicas exist. This comes first: the newest `Base` stands after records of groups that it names, whose
+/// snapshots are older than it is. And what is known of groups that were moved.
+fn named(records: &[(Position, Record)]) -> (BTreeMap<GroupId, Found>, Moves) {
+    let oldest = records.first().map_or(Position(0), |(at, _)| *at);
+    let mut found: BTreeMap<GroupId, Found> = BTreeMap::new();
+    let mut moves = Moves::default();
+    for (at, record) in records {
+        let (named, lost, since) = match record {
+            Record::Base { replicas, lost, .. } => (replicas.as_slice(), lost.as_slice(), oldest),
+            Record::Created(info) => (core::slice::from_ref(info), &[][..], *at),
+            Record::Moves(newest) => {
+                found.retain(|id, found| !newest.is_gone(*id, found.info.replica));
+                moves = newest.clone();
+                continue;
+            }
+            _ => continue,
+        };
+        for info in named.iter().chain(lost.iter().map(|lost| &lost.info)) {
+            match found.get_mut(&info.group) {
+                Some(known) if known.info.replica == info.replica => known.info = info.clone(),
+                _ => {
+                    let new = Found { since, ..Found::new(info.clone(), oldest) };
+                    found.insert(info.group, new);
+                }
+            }
+        }
+    }
+    (found, moves)
+}
+
+/// A `Base` names a replica that is lost; if it was not deleted since, it stays so.
+fn mark_lost(found: &mut BTreeMap<GroupId, Found>, Lost { info, place }: Lost) {
+    let held = found.get_mut(&info.group).filter(|held| held.info.replica == info.replica);
+    if let Some(found) = held {
+        found.damaged = Some(place);
+    }
+}
+
+impl Found {
+    pub(super) fn new(info: Replica, at: Position) -> Found {
+        let kept = Kept::new(at, 0);
+        let (records, quorum) = (Vec::new(), Vec::new());
+        let (machine, staging, damaged) = (None, None, None);
+        let (since, marked, begun, tables) = (at, at..at, at, BTreeSet::new());
+        Found {
+            info,
+            since,
+            marked,
+            begun,
+            tables,
+            records,
+            quorum,
+            machine,
+            kept,
+            staging,
+            damaged,
+        }
+    }
+
+    fn raft_record(&mut self, at: Position, record: raft::Record, logged: &mut u64) {
+        if at < self.since {
+            return;
+        }
+        if let raft::Record::Entries { entries } = &record {
+            *logged += entries.iter().map(|e| e.bytes() as u64).sum::<u64>();
+        }
+        if let raft::Record::Mark { mark, .. } = &record {
+            // What the log could have released by now; the mark has term and vote.
+            let needed = self.records.iter().position(|(_, record)| match record {
+                raft::Record::Entries { entries } => entries.iter().any(|it| it.index > mark.index),
+                raft::Record::Hard { .. } | raft::Record::Mark { .. } => false,
+            });
+            self.records.drain(..needed.unwrap_or(self.records.len()));
+            match self.staging.take() {
+                Some(Staging { loading, first, .. })
+                    if loading.index == mark.index && loading.whole() =>
+                {
+                    self.machine = Some(loading.machine);
+                    self.kept = Kept::new(first, *logged);
+                    // An older mark may have outlived the first chunks of its snapshot, which were released.
+                    self.damaged = None;
+                }
+                _ => {
+                    let id = self.info.group;
+                    let place =
+                        format!("group {id}: the snapshot up to {} is not whole", mark.index);
+                    self.damaged = Some(place);
+                }
+            }
+        }
+        self.records.push((at, record));
+    }
+
+    fn chunk(&mut self, config: &Config, at: Position, (index, seq): (u64, u64), bytes: &[u8]) {
+        if at < self.since || at < self.begun && !self.marked.contains(&at) {
+            return;
+        }
+        if seq == 0 {
+            // Positions name tables, since none is given twice; those made later count from another number.
+            let db = empty_db(config, &self.info, at.0);
+            let place = (self.info.group, index);
+            self.staging = Staging::begin(place, (at, bytes), db, config.planted).ok();
+        } else if let Some(staging) = &mut self.staging
+            && (staging.loading.index != index || staging.add(bytes).is_err())
+        {
+            self.staging = None; // Its mark, if one follows, will find it missing.
+        }
+    }
+
+    /// Gives the engine what a table on disk has staged beyond about `limit` bytes.
+    fn spill(&mut self, limit: u64, engine: &mut Engine<'_>) -> Result<(), String> {
+        let staged = self.staging.as_mut().and_then(|it| it.machine_mut().table_mut());
+        let Some(db) = staged else { return Ok(()) };
+        loop {
+            db.trim(limit);
+            let asks = db.take_asks();
+            if asks.is_empty() {
+                return Ok(());
+            }
+            for ask in asks {
+                self.tables.insert(ask.table());
+                let load = engine(ask)?.and_then(|answer| db.answer(answer));
+                assert!(load.is_none(), "a table that is being filled has read something");
+            }
+        }
+    }
+}
