@@ -2,6 +2,7 @@
 
 pub(crate) mod chunks;
 pub(crate) mod manifest;
+pub(crate) mod moment;
 pub(crate) mod read;
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,9 @@ pub(crate) struct Backup {
     /// Every keyspace, each into a folder of its name; each is consistent by itself
     #[arg(long, conflicts_with = "keyspace")]
     all: bool,
+    /// Each partition as of a moment of its own, so that writes are never held
+    #[arg(long)]
+    apart: bool,
     /// Where it goes: a new folder, or one that an earlier run has made and this one adds to
     #[arg(required = true)]
     dir: Option<PathBuf>,
@@ -56,7 +60,11 @@ enum Verb {
 pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if let Some(Verb::Verify { dir }) = &args.verb {
         for dir in parts(dir)? {
-            let said = read::verify(&dir, Planted::NONE)?;
+            let mut said = read::verify(&dir, Planted::NONE)?;
+            said.extend(
+                moment::of(&dir)?
+                    .map(|at| format!("  the moment of all partitions: position {at}")),
+            );
             said.iter().for_each(|line| out::line(format_args!("{line}")));
         }
         return Ok(());
@@ -64,16 +72,16 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     let dir = args.dir.as_deref().ok_or("a folder is missing")?;
     let mut client = Client::connect(&args.addr, args.password.as_deref())?;
     if !args.all {
-        return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir);
+        return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
     for keyspace in keyspaces(&mut client)? {
-        whole(&mut client, &keyspace, &dir.join(&keyspace))?;
+        whole(&mut client, &keyspace, &dir.join(&keyspace), args.apart)?;
     }
     Ok(())
 }
 
 /// A keyspace; each of several partitions into a folder of its own, since each has a log of its own.
-fn whole(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure> {
+fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result<(), Failure> {
     let began = Instant::now();
     let before = loop {
         let now = partitions(client, keyspace)?;
@@ -95,11 +103,14 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure>
     }
     match &before.names[..] {
         [only] => take(client, only, dir)?,
-        names => {
-            for (nth, name) in names.iter().enumerate() {
-                take(client, name, &dir.join(format!("{nth:04}")))?;
+        names if apart => {
+            folders(names, dir).try_for_each(|(name, dir)| take(client, name, &dir))?;
+            let older = dir.join(moment::NAME);
+            if older.exists() {
+                std::fs::remove_file(&older).map_err(|e| format!("{}: {e}", older.display()))?;
             }
         }
+        names => together(client, names, dir)?,
     }
     if before.between || partitions(client, keyspace)? != before {
         // Keys that changed hands meanwhile may be in two of the parts, or in none.
@@ -110,6 +121,50 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure>
         ));
     }
     Ok(())
+}
+
+fn folders<'a>(names: &'a [String], dir: &Path) -> impl Iterator<Item = (&'a String, PathBuf)> {
+    names.iter().enumerate().map(move |(nth, name)| (name, dir.join(format!("{nth:04}"))))
+}
+
+/// Takes each partition, and then adds its log up to a moment that is common to all. One whose log does not reach
+/// back is taken anew, beyond that moment: then another is found.
+fn together(client: &mut Client, names: &[String], dir: &Path) -> Result<(), Failure> {
+    const TRIES: usize = 3;
+    let failed = |why: &str| {
+        let dir = dir.display();
+        format!(
+            "{dir}: each partition is whole, but they are not of one moment: {why}; run again, or say --apart"
+        )
+    };
+    let position = |dir: &Path| Manifest::read(dir).map(|it| it.last().index);
+    // Of an earlier run it is 0: whether that was of this very log is seen when it is added to.
+    let mut reached = vec![0; names.len()];
+    for ((name, dir), reached) in folders(names, dir).zip(&mut reached) {
+        if !dir.join(manifest::NAME).exists() {
+            *reached = take(client, name, &dir).and_then(|()| position(&dir))?;
+        }
+    }
+    for _ in 0..TRIES {
+        let Some(moment) = moment::find(client, names).map_err(|why| failed(&why))? else {
+            continue;
+        };
+        for (((name, dir), upto), reached) in folders(names, dir).zip(&moment).zip(&mut reached) {
+            if reached != upto {
+                *reached = add(client, name, &dir, *upto).and_then(|()| position(&dir))?;
+            }
+        }
+        if reached == moment {
+            moment::write(dir, &moment)?;
+            out::line(format_args!(
+                "{}: {} partitions as of one moment",
+                dir.display(),
+                names.len()
+            ));
+            return Ok(());
+        }
+    }
+    Err(failed("they are written faster than they are read"))
 }
 
 /// How a keyspace is cut.
@@ -171,7 +226,7 @@ pub(crate) fn keyspaces(client: &mut Client) -> Result<Vec<String>, Failure> {
 
 fn take(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure> {
     if dir.join(manifest::NAME).exists() {
-        return add(client, keyspace, dir);
+        return add(client, keyspace, dir, 0);
     }
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     if dir.exists() && std::fs::read_dir(dir).map_err(failed)?.next().is_some() {
@@ -244,8 +299,9 @@ fn full(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(Manifest, Fi
     Ok((manifest, file))
 }
 
-/// Adds to a backup what was committed since, or a new full state if the log does not reach back.
-fn add(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure> {
+/// Adds to a backup what was committed since, `upto` a position unless that is 0; or a new full state if the log does
+/// not reach back.
+fn add(client: &mut Client, keyspace: &str, dir: &Path, upto: u64) -> Result<(), Failure> {
     let mut manifest = Manifest::read(dir)?;
     if manifest.keyspace != keyspace {
         let held = &manifest.keyspace;
@@ -260,7 +316,7 @@ fn add(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure> {
     };
     let start =
         Place { index: last.index, term: last.term, tail: last.tail.clone(), ..Place::default() };
-    let first = match log(client, &start, 0) {
+    let first = match log(client, &start, upto) {
         Err(text) if text.starts_with("GONE") => {
             out::line(format_args!("{}: {text}; taking a full state", dir.display()));
             let (new, file) = full(client, keyspace, dir)?;

@@ -5,7 +5,7 @@
 //! goes on when it is run again: the cluster knows how far it was, and of which backup and position.
 
 use crate::backup::manifest::{File, Manifest};
-use crate::backup::{Progress, cut_of, keyspaces, partitions, parts, read};
+use crate::backup::{Progress, cut_of, keyspaces, moment, partitions, parts, read};
 use crate::client::Client;
 use crate::{Failure, out};
 use node::Replay;
@@ -66,7 +66,7 @@ fn restore(args: &Restore, parts: &[(PathBuf, Manifest)]) -> Result<(), Failure>
         client: Client::connect(&args.addr, args.password.as_deref())?,
     };
     for (nth, (dir, manifest)) in parts.iter().enumerate() {
-        let at = args.at.unwrap_or(manifest.last().index);
+        let at = args.at.or(moment::of(dir)?).unwrap_or(manifest.last().index);
         let state = read::state(dir, manifest, at, Planted::NONE)?;
         let (name, keys) = (&manifest.keyspace, state.keys());
         out::line(format_args!(
@@ -90,6 +90,9 @@ fn restore(args: &Restore, parts: &[(PathBuf, Manifest)]) -> Result<(), Failure>
     }
     let place = match parts.len() {
         1 => format!("as of position {last}"),
+        count if moment::of(&parts[0].0)?.is_some() => {
+            format!("with {count} partitions as of one moment")
+        }
         count => format!("with {count} partitions, each as of its own position"),
     };
     out::line(format_args!("keyspace {keyspace} is restored {place}: {all} keys"));

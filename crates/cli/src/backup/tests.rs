@@ -119,3 +119,12 @@ fn a_position_is_reached_without_a_gap_or_not_at_all() {
     assert!(names(30).unwrap_err().contains("goes up to 20 there"));
     assert!(names(71).unwrap_err().contains("goes up to 70"));
 }
+
+#[test]
+fn a_moment_is_where_two_collects_agree() {
+    // The second partition is written between the first two; keys of the first expire all the time.
+    let mut said = [[(5, 5), (7, 7)], [(6, 5), (8, 8)], [(7, 5), (8, 8)]].into_iter();
+    assert_eq!(super::moment::still(|| Ok(said.next().unwrap().into())), Ok(Some(vec![6, 8])));
+    let mut busy = (1..).map(|index| vec![(1, 1), (index, index)]);
+    assert_eq!(super::moment::still(|| Ok(busy.next().unwrap())), Ok(None));
+}

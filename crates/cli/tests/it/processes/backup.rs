@@ -174,3 +174,29 @@ fn a_restore_that_is_cut_off_goes_on() {
     assert!(shown.contains("state active"), "{said}: {shown}");
     holds(&mut new.client(1));
 }
+
+/// A writer counts up key after key, round and round: at any moment the counts fall along the keys, by one at most.
+#[test]
+fn partitions_are_backed_up_as_of_one_moment() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let keys = || (0..8).map(|key| format!("account:{key}"));
+    let (mut client, addr) = (cluster.client(1), cluster.client_address(1).to_string());
+    assert_eq!(client.text("KEYSPACE CREATE account PARTITIONS 4"), "OK");
+    let mut count = |round: u64| {
+        keys().for_each(|key| while client.text(&format!("SET {key} {round}")) != "OK" {});
+    };
+    count(0);
+    let line = ["backup", "--addr", &addr, "--keyspace", "account", dir.to_str().expect("a path")];
+    let mut backup = Process::start(&line);
+    (1..).take_while(|_| backup.is_running()).for_each(count);
+    assert!(backup.ended().success(), "{}", backup.last_words());
+
+    let new = Cluster::start("");
+    let (done, said) = restore(&new, 1, &dir, &[]);
+    assert!(done, "{said}");
+    let mut client = new.client(1);
+    while client.text("GET account:0").starts_with("TRYAGAIN") {}
+    let read = |key| client.text(&format!("GET {key}")).parse().expect("a count");
+    let counts: Vec<u64> = keys().map(read).collect();
+    assert!(counts.is_sorted_by(|a, b| a >= b) && counts[0] - counts[7] <= 1, "{counts:?}");
+}
