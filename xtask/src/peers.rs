@@ -3,7 +3,8 @@
 //! Systems take turns inside each repeat, since ratios of one run mean something and absolute figures of a shared
 //! machine do not: `--reps N` (5), `--secs S` for each window (1.2), `--systems A,B` of [`system::NAMES`], `--rows
 //! WORD` for the rows that contain it. Prints Markdown; `ATOLL` names a binary, else a release build is made.
-//! `bench/install.sh` installs the peers. Data goes below `DATA` (/var/tmp): it must be on the disk to be measured.
+//! `--install` runs `bench/install.sh` for the peers first.
+//! Data goes below `DATA` (/var/tmp): it must be on the disk to be measured.
 
 mod limits;
 mod load;
@@ -27,6 +28,7 @@ struct Options {
     secs: f64,
     systems: Vec<&'static str>,
     rows: String,
+    install: bool,
 }
 
 pub(crate) fn run(context: &Context) -> Outcome {
@@ -44,6 +46,9 @@ pub(crate) fn run(context: &Context) -> Outcome {
     // Without the right to, the figures are noisier, and the page says how busy the machine was.
     let _ = std::fs::write("/proc/self/autogroup", "-20");
     let root = context.root.canonicalize().map_err(|e| e.to_string())?;
+    if options.install {
+        tell(Command::new("bash").arg(root.join("bench/install.sh")))?;
+    }
     let tools = tools::prepare(&root, &options.systems)?;
     let data = std::env::var_os("DATA").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
     let folder = tell(Command::new("mktemp").arg("-d").arg(data.join("atoll-peers-XXXXXX")))?;
@@ -115,9 +120,14 @@ fn apart(context: &Context) -> Outcome {
 
 fn parse(words: &[String]) -> Result<Options, String> {
     let every = system::NAMES.to_vec();
-    let mut options = Options { reps: 5, secs: 1.2, systems: every, rows: String::new() };
+    let mut options =
+        Options { reps: 5, secs: 1.2, systems: every, rows: String::new(), install: false };
     let mut words = words.iter();
     while let Some(word) = words.next() {
+        if word == "--install" {
+            options.install = true;
+            continue;
+        }
         let value = words.next().ok_or(format!("{word} needs a value"))?;
         let bad = || format!("{word}: `{value}` is no number");
         match word.as_str() {

@@ -22,12 +22,12 @@ pub(crate) fn local(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
-/// The first of `count` ports with the same three digits free at +0, +100 and +200.
+/// The first of `count` ports with the same three digits free at +0, +100, +200 and +300.
 pub(crate) fn free_ports(count: u16) -> u16 {
     loop {
         let base = NEXT_PORT.fetch_add(count, Ordering::Relaxed);
         assert!(base < 31_000, "no free ports");
-        let all = (0..3).flat_map(|kind| (0..count).map(move |at| base + kind * 100 + at));
+        let all = (0..4).flat_map(|kind| (0..count).map(move |at| base + kind * 100 + at));
         if all.into_iter().all(|port| TcpListener::bind(local(port)).is_ok()) {
             return base;
         }
@@ -84,6 +84,7 @@ pub(crate) struct Cluster {
     folder: PathBuf,
     http: Vec<SocketAddr>,
     pub(crate) clients: Vec<SocketAddr>,
+    pub(crate) etcd: Vec<SocketAddr>,
     nodes: Vec<Option<Node>>,
 }
 
@@ -98,7 +99,7 @@ impl Cluster {
         fs::create_dir_all(folder).map_err(|e| format!("{}: {e}", folder.display()))?;
         let base = free_ports(3);
         let at = |kind: u16| (0..3).map(|node| local(base + kind * 100 + node)).collect::<Vec<_>>();
-        let (clients, peers, http) = (at(0), at(1), at(2));
+        let (clients, peers, http, etcd) = (at(0), at(1), at(2), at(3));
         let mut members = String::new();
         for (number, (client, peer)) in (1..).zip(clients.iter().zip(&peers)) {
             let row = "\n[[join]]\nnode = ";
@@ -108,19 +109,20 @@ impl Cluster {
         for node in 0..3 {
             let text = format!(
                 "cluster = \"measure\"\nnode = {}\ndir = {:?}\nclient = \"{}\"\npeer = \"{}\"\n\
-                 http = \"{}\"\n{lines}{members}",
+                 http = \"{}\"\netcd = \"{}\"\n{lines}{members}",
                 node + 1,
                 folder.join(format!("node-{node}")),
                 clients[node],
                 peers[node],
-                http[node]
+                http[node],
+                etcd[node]
             );
             let path = folder.join(format!("{node}.toml"));
             fs::write(&path, text).map_err(|e| format!("{}: {e}", path.display()))?;
         }
         let nodes = vec![None, None, None];
         let (binary, folder) = (binary.to_path_buf(), folder.to_path_buf());
-        let mut cluster = Cluster { binary, folder, http, clients, nodes };
+        let mut cluster = Cluster { binary, folder, http, clients, etcd, nodes };
         (0..3).try_for_each(|node| cluster.launch(node))?;
         cluster.wait_ready()?;
         Ok(cluster)

@@ -13,7 +13,7 @@ const GROUPS: [usize; 4] = [1, 10, 100, 1_000];
 const CLIENTS: &str = "256";
 const SECONDS: &str = "6";
 /// Each number of groups is measured so often, in turns.
-const ROUNDS: usize = 3;
+const ROUNDS: usize = 5;
 const IDLE: Duration = Duration::from_secs(10);
 /// A tick of a process' clock.
 const TICKS: f64 = 100.0;

@@ -3,13 +3,14 @@
 //! F is the median of three processes that each sync 4 KiB in a file of zeros of its own, at the same time; R that of
 //! a round trip of 64 bytes between two threads, wherever the scheduler puts them.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
+use storage::{Log, LogConfig};
 
 const BLOCK: usize = 4096;
 const BLOCKS: u64 = 2048;
@@ -21,9 +22,11 @@ const SPAN: Duration = Duration::from_millis(800);
 pub(crate) struct Limits {
     pub(crate) sync: f64,
     pub(crate) round_trip: f64,
+    /// Not medians: the p99 of a commit of our log, and of a bare sync.
+    pub(crate) log_and_bare: (f64, f64),
 }
 
-/// Measures both; files go to `folder`.
+/// Measures all; files go to `folder`.
 pub(crate) fn measure(folder: &Path) -> Result<Limits, String> {
     let program = std::env::current_exe().map_err(|e| e.to_string())?;
     let mut children = Vec::new();
@@ -41,34 +44,59 @@ pub(crate) fn measure(folder: &Path) -> Result<Limits, String> {
     }
     let sync = medians.iter().sum::<f64>() / WRITERS as f64;
     let round_trip = round_trip().map_err(|e| format!("loopback: {e}"))?;
-    Ok(Limits { sync, round_trip })
+    let log_and_bare = log_and_bare(&folder.join("log")).map_err(|e| format!("the log: {e}"))?;
+    Ok(Limits { sync, round_trip, log_and_bare })
 }
 
-fn median(mut samples: Vec<Duration>) -> f64 {
+/// In microseconds.
+fn percentile(mut samples: Vec<Duration>, percent: usize) -> f64 {
     samples.sort();
-    samples.get(samples.len() / 2).map_or(f64::NAN, |time| time.as_secs_f64() * 1e6)
+    samples.get(samples.len() * percent / 100).map_or(f64::NAN, |time| time.as_secs_f64() * 1e6)
+}
+
+/// A file of zeros: each call writes its next block, syncs it and says how long that took.
+fn bare(path: &Path) -> std::io::Result<impl FnMut() -> std::io::Result<Duration> + use<>> {
+    let file = File::create(path)?;
+    file.write_all_at(&vec![0; BLOCK * BLOCKS as usize], 0)?;
+    file.sync_all()?;
+    let mut number = 0;
+    Ok(move || {
+        number = (number + 1) % BLOCKS;
+        let asked = Instant::now();
+        file.write_all_at(&[1; BLOCK], number * BLOCK as u64)?;
+        file.sync_data().map(|()| asked.elapsed())
+    })
 }
 
 /// The child's part: the median of its own syncs, in microseconds.
 pub(crate) fn sync(path: &Path) -> Result<f64, String> {
     let work = || -> std::io::Result<f64> {
-        let file: File = OpenOptions::new().write(true).create(true).truncate(true).open(path)?;
-        file.write_all_at(&vec![0; BLOCK * BLOCKS as usize], 0)?;
-        file.sync_all()?;
-        let block = [1; BLOCK];
-        let (started, mut samples) = (Instant::now(), Vec::new());
-        for number in (0..BLOCKS).cycle() {
-            if started.elapsed() > SPAN {
-                break;
-            }
-            let asked = Instant::now();
-            file.write_all_at(&block, number * BLOCK as u64)?;
-            file.sync_data()?;
-            samples.push(asked.elapsed());
-        }
-        Ok(median(samples))
+        let syncs = std::iter::repeat_with(bare(path)?);
+        let started = Instant::now();
+        let samples = syncs.take_while(|_| started.elapsed() < SPAN).collect::<Result<_, _>>()?;
+        Ok(percentile(samples, 50))
     };
     work().map_err(|e| format!("{}: {e}", path.display()))
+}
+
+/// A node's log commits 64 entries of 256 bytes, and a bare file is synced, in turns: the p99 of each.
+fn log_and_bare(folder: &Path) -> Result<(f64, f64), Box<dyn std::error::Error>> {
+    const COMMITS: usize = 1_000;
+    let (mut log, _) = Log::open(server::FileDisk::open(folder)?.direct(), LogConfig::default())?;
+    let mut sync = bare(&folder.join("bare"))?;
+    let (mut commits, mut syncs) = (Vec::new(), Vec::new());
+    for _ in 0..COMMITS {
+        let mut batch = wire::Batch::new(log.next());
+        for _ in 0..64 {
+            batch.push(1, |out| out.extend_from_slice(&[7; 256]));
+        }
+        let asked = Instant::now();
+        log.append(&batch).and_then(|()| log.sync())?;
+        commits.push(asked.elapsed());
+        syncs.push(sync()?);
+    }
+    std::fs::remove_dir_all(folder)?;
+    Ok((percentile(commits, 99), percentile(syncs, 99)))
 }
 
 fn round_trip() -> std::io::Result<f64> {
@@ -94,5 +122,5 @@ fn round_trip() -> std::io::Result<f64> {
     }
     drop(stream);
     echo.join().expect("the echo does not panic")?;
-    Ok(median(samples))
+    Ok(percentile(samples, 50))
 }

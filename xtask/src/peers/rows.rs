@@ -72,11 +72,17 @@ const fn same(
     (ours, load, peer, load, name, Some(must), Some(goal))
 }
 
+/// Reads by ReadIndex beside Redis: the targets there are for leases.
+const fn told(peer: &'static str, load: Load, name: &'static str) -> Asked {
+    ("atoll", load, peer, load, name, None, None)
+}
+
 const THROUGHPUT: &[Asked] = &[
     put("etcd", 1, "etcd, 3 nodes", 1.8, 2.4),
     put("etcd", 16, "etcd, 3 nodes", 4.5, 6.5),
     put("etcd", 64, "etcd, 3 nodes", 5.0, 7.0),
     put("etcd", 256, "etcd, 3 nodes", 5.0, 6.5),
+    same("atoll-grpc", "etcd", Load::Put(64), "etcd, 3 nodes", 2.0, 3.5),
     put("redis-wait", 1, "Redis 1+2 always, WAIT 1", 1.0, 1.2),
     put("redis-wait", 16, "Redis 1+2 always, WAIT 1", 1.5, 2.0),
     put("redis-wait", 64, "Redis 1+2 always, WAIT 1", 1.5, 2.0),
@@ -95,9 +101,9 @@ const THROUGHPUT: &[Asked] = &[
         1.5,
         2.0,
     ),
-    same("atoll", "redis-cluster", Load::Bench("get", 16), "3 Redis masters in memory", 1.5, 2.0),
+    told("redis-cluster", Load::Bench("get", 16), "3 Redis masters in memory"),
     same("atoll-lease", "redis-memory", Load::Bench("get", 1), "Redis in memory", 0.85, 0.9),
-    same("atoll", "redis-memory", Load::Bench("get", 1), "Redis in memory", 0.85, 0.9),
+    told("redis-memory", Load::Bench("get", 1), "Redis in memory"),
 ];
 
 /// How much of what the machine allows is reached: told, not asked.
@@ -112,8 +118,12 @@ const SHARES: &[Load] = &[
     Load::Bench("get", 1),
 ];
 
-fn reads_of(system: &str) -> &'static str {
-    if system == "atoll-lease" { " (lease)" } else { "" }
+fn manner(system: &str) -> &'static str {
+    match system {
+        "atoll-lease" => " (lease)",
+        "atoll-grpc" => " (etcd's gRPC)",
+        _ => "",
+    }
 }
 
 /// Every ratio whose figures are there.
@@ -124,7 +134,7 @@ pub(crate) fn ratios(figures: &Figures) -> Vec<Ratio> {
         let pair = figures.of(ours, *load).zip(figures.of(peer, *theirs));
         let Some((mine, other)) = pair else { continue };
         found.push(Ratio {
-            name: format!("{load}{}: throughput / {name}", reads_of(ours)),
+            name: format!("{load}{}: throughput / {name}", manner(ours)),
             better: Better::More,
             ours: per_second(mine),
             theirs: per_second(other),
@@ -177,8 +187,8 @@ fn latencies(figures: &Figures) -> Vec<Ratio> {
     let asked: [(usize, &str, Of, f64, Option<f64>); 4] = [
         (1, "p50", |s| s.p50, 1.8, Some(1.4)),
         (1, "p99", |s| s.p99, 4.0, Some(2.7)),
-        (16, "p99", |s| s.p99, 7.0, None),
-        (64, "p99", |s| s.p99, 18.0, None),
+        (16, "p99", |s| s.p99, 7.0, Some(4.5)),
+        (64, "p99", |s| s.p99, 18.0, Some(12.0)),
     ];
     let units: Vec<f64> = figures.limits.iter().map(|l| l.sync + l.round_trip).collect();
     let mut found = Vec::new();
@@ -189,5 +199,15 @@ fn latencies(figures: &Figures) -> Vec<Ratio> {
         let (ours, theirs) = (samples.iter().map(of).collect(), units.clone());
         found.push(Ratio { name, better: Better::Less, ours, theirs, must: Some(must), goal });
     }
+    let name = "the log alone, 64 entries a batch: p99 / that of a bare sync".into();
+    let (ours, theirs) = figures.limits.iter().map(|it| it.log_and_bare).unzip();
+    found.push(Ratio {
+        name,
+        better: Better::Less,
+        ours,
+        theirs,
+        must: Some(2.0),
+        goal: Some(1.5),
+    });
     found
 }

@@ -31,7 +31,7 @@ pub(crate) struct System {
 }
 
 /// All there are, in the order in which they take turns.
-pub(crate) const NAMES: [&str; 10] = [
+pub(crate) const NAMES: [&str; 11] = [
     "atoll",
     "atoll-lease",
     "floor",
@@ -39,6 +39,7 @@ pub(crate) const NAMES: [&str; 10] = [
     "redis-always",
     "redis-memory",
     "redis-cluster",
+    "atoll-grpc",
     "etcd",
     "zookeeper",
     "nats",
@@ -49,7 +50,7 @@ pub(crate) fn start(name: &'static str, tools: &Tools, folder: &Path) -> Result<
     let folder = folder.join(name);
     fs::create_dir_all(&folder).map_err(|e| format!("{}: {e}", folder.display()))?;
     match name {
-        "atoll" => atoll(name, tools, &folder, ""),
+        "atoll" | "atoll-grpc" => atoll(name, tools, &folder, ""),
         "atoll-lease" => atoll(name, tools, &folder, LEASES),
         "floor" => floor(name, tools, &folder),
         "redis-wait" => redis_wait(name, &folder),
@@ -75,10 +76,13 @@ fn atoll(name: &'static str, tools: &Tools, folder: &Path, lines: &str) -> Resul
     let cluster = Cluster::start_with(&tools.atoll, folder, lines)?;
     std::thread::sleep(SETTLE);
     let leader = cluster.leader()?;
-    let mut addresses = cluster.clients.clone();
+    let (backend, mut addresses) = match name {
+        "atoll-grpc" => ("etcd", cluster.etcd.clone()),
+        _ => ("redis", cluster.clients.clone()),
+    };
     addresses.rotate_left(leader);
     let pids = cluster.pids();
-    Ok(System { addresses, pids, _cluster: Some(cluster), ..system(name, "redis", Vec::new()) })
+    Ok(System { addresses, pids, _cluster: Some(cluster), ..system(name, backend, Vec::new()) })
 }
 
 /// `program` with `words`, its words on the way kept in a file.

@@ -34,7 +34,7 @@ pub(crate) fn prepare(root: &Path, systems: &[&'static str]) -> Result<Tools, St
     let missing: Vec<&str> = all.into_iter().filter(|program| !found(program)).collect();
     if !missing.is_empty() {
         return Err(format!(
-            "not installed: {}. bench/install.sh (as root) installs Debian's packages; or leave systems out \
+            "not installed: {}. --install (as root) installs Debian's packages; or leave systems out \
              with --systems",
             missing.join(", ")
         ));
