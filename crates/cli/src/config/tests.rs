@@ -51,7 +51,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "http =",
             "htpp =",
             "node.toml:6: `htpp`: unknown field `htpp`, expected one of `cluster`, `node`, `dir`, \
-             `client`, `peer`, `http`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
+             `client`, `peer`, `http`, `etcd`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
              `requirepass`, `cluster-mode`, `tls`, `max-value`, `max-clients`, `snapshot-bytes`, `test-brake`, \
               `transfer-rate`, `memory`, `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
