@@ -230,6 +230,8 @@ pub enum Request {
         /// What comes before it: whoever says what there is to replace must have seen that, and it is kept with the
         /// write ([`Version::after`]).
         after: Dots,
+        /// What it must not lose to by its stamp, where the latest wins: that must have been seen too, and is not kept.
+        beats: Dots,
         /// How many replicas must have it durably.
         acks: usize,
     },

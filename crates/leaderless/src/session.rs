@@ -99,6 +99,12 @@ impl Session {
         union(sets)
     }
 
+    /// What its next write must not lose to: it would read its earlier write after the later one, whose node has a
+    /// clock that is behind.
+    pub fn beats(&self, has: Guarantees) -> Dots {
+        if has.read_your_writes { self.wrote.clone() } else { Dots::default() }
+    }
+
     /// What comes before that which it has read, as its writers have promised.
     pub fn before(&self) -> &Dots {
         &self.before

@@ -64,8 +64,10 @@ impl Leaderless {
             Request::Read { context, key, answers, at_once, floor } => {
                 self.on_read(now, context, &key, (answers, at_once, floor), out)
             }
-            Request::Write { context, key, value, expires, saw, after, acks } => {
-                let wish = Wish { value, expires, saw, after, acks };
+            Request::Write { context, key, value, expires, saw, after, beats, acks } => {
+                // As siblings both would be read.
+                let beats = if self.config.latest_wins { beats } else { clock::Dots::default() };
+                let wish = Wish { value, expires, saw, after, beats, acks };
                 self.on_write(now, context, (&key, wish), out)
             }
             Request::List { context, first, most, answers, floor } => {

@@ -20,6 +20,7 @@ pub(crate) struct Wish {
     pub(crate) expires: Option<WallClock>,
     pub(crate) saw: Option<Vec<Dot>>,
     pub(crate) after: Dots,
+    pub(crate) beats: Dots,
     pub(crate) acks: usize,
 }
 
@@ -29,6 +30,7 @@ impl Wish {
     pub(crate) fn floor(&self) -> Dots {
         let mut floor: Dots = self.saw.iter().flatten().copied().collect();
         floor.merge(&self.after);
+        floor.merge(&self.beats);
         floor
     }
 }

@@ -116,7 +116,16 @@ impl Shop {
         let value = Some(writer.writes.to_le_bytes().as_slice().into());
         let saw = Some(writer.saw.iter().copied().collect());
         let (expires, after) = (None, Default::default());
-        let write = Request::Write { context, key, value, expires, saw, after, acks: 1 };
+        let write = Request::Write {
+            context,
+            key,
+            value,
+            expires,
+            saw,
+            after,
+            beats: Default::default(),
+            acks: 1,
+        };
         self.world.request(node, write);
     }
 

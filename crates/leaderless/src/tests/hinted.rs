@@ -29,7 +29,16 @@ impl Story {
     fn write(&mut self, value: &[u8]) {
         let (key, value) = (b"k".as_slice().into(), Some(value.into()));
         let (saw, after) = (None, Default::default());
-        let write = Request::Write { context: 0, key, value, expires: None, saw, after, acks: 1 };
+        let write = Request::Write {
+            context: 0,
+            key,
+            value,
+            expires: None,
+            saw,
+            after,
+            beats: Default::default(),
+            acks: 1,
+        };
         self.world.request(HELPER, write);
     }
 

@@ -69,6 +69,7 @@ fn write(key: &str, value: Option<&str>, rest: &[&str]) -> Result<Request, Strin
     };
     Ok(Request::Write {
         context: 0,
+        beats: Default::default(),
         key: key.as_bytes().into(),
         value: value.map(|value| Bytes::from(value.as_bytes())),
         expires: None,

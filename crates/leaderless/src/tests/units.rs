@@ -39,7 +39,16 @@ fn drive(core: &mut Leaderless, input: Input<Leaderless>) -> Vec<Output> {
 fn write(key: &[u8], saw: Option<Vec<Dot>>) -> Input<Leaderless> {
     let (key, value) = (key.into(), Some(b"x".as_slice().into()));
     let after = Dots::default();
-    Input::Request(Request::Write { context: 1, key, value, expires: None, saw, after, acks: 1 })
+    Input::Request(Request::Write {
+        context: 1,
+        key,
+        value,
+        expires: None,
+        saw,
+        after,
+        beats: Default::default(),
+        acks: 1,
+    })
 }
 
 #[test]

@@ -355,7 +355,19 @@ impl Trial {
         self.waiting.insert(context, Waits::Write { number: context, client });
         let value = (!deletes).then(|| context.to_le_bytes().as_slice().into());
         let (expires, acks) = (tag(context), self.sort.acks);
-        self.world.request(node, Request::Write { context, key, value, expires, saw, after, acks });
+        self.world.request(
+            node,
+            Request::Write {
+                context,
+                key,
+                value,
+                expires,
+                saw,
+                after,
+                beats: Default::default(),
+                acks,
+            },
+        );
     }
 
     /// What a client has written and read so far, by key.

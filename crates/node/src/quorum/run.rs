@@ -338,7 +338,8 @@ impl Node {
             }
         };
         let (saw, after) = (options.saw.clone(), self.past_of(number, group));
-        let write = Request::Write { context, key, value, expires, saw, after, acks };
+        let beats = self.beats_of(number, group);
+        let write = Request::Write { context, key, value, expires, saw, after, beats, acks };
         Word::Versions(Input::Request(write))
     }
 

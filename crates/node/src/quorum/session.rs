@@ -148,6 +148,13 @@ impl Node {
         past.map(|past| self.with_mark(number, group, past)).unwrap_or_default()
     }
 
+    /// What a write must not lose to.
+    pub(super) fn beats_of(&mut self, number: u64, group: GroupId) -> Dots {
+        let reads_it = self.session_of(number, group).filter(|(has, _)| has.read_your_writes);
+        let beats = reads_it.map(|(has, session)| session.beats(has));
+        beats.map(|beats| self.with_mark(number, group, beats)).unwrap_or_default()
+    }
+
     /// Whether each command must know what the one before it has met.
     pub(super) fn is_ordered(&mut self, number: u64, group: GroupId) -> bool {
         self.session_of(number, group).is_some_and(|(has, _)| has.are_ordered())

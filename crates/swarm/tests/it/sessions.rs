@@ -142,8 +142,12 @@ impl Trial {
                 (format!("SET {} {}", KEYS[key], self.written), Asked::Set(key, self.written))
             }
         };
+        self.call((client, node), &line, asked);
+    }
+
+    fn call(&mut self, (client, node): (usize, NodeId), line: &str, asked: Asked) {
         let session = self.sessions[client].clone();
-        let sent = self.send(node, &[&session, &line, "ATOLL SESSION TOKEN"]);
+        let sent = self.send(node, &[&session, line, "ATOLL SESSION TOKEN"]);
         let Some(conn) = sent else { return };
         let since = self.world.now().0;
         self.calls.insert((node, conn), Call { client, asked, since, heard: String::new() });
@@ -355,4 +359,26 @@ fn a_session_outlives_splits_and_merges() {
         splits += seen.splits;
     }
     assert!(splits > 32, "{splits}");
+}
+
+/// The second write goes to a node that has not heard of the first, and whose clock is behind in every other seed.
+#[test]
+fn a_write_never_loses_to_an_earlier_one_of_its_session() {
+    for seed in 0..16 {
+        let mut trial = Trial::new(seed, "ryw", Planted::NONE);
+        trial.world.apply(&Fault::Isolate([NodeId(1)].into_iter().collect()));
+        for (node, value) in [(NodeId(1), 1), (NodeId(2), 2)] {
+            trial.call((0, node), &format!("SET k:0 {value}"), Asked::Set(0, value));
+            while !trial.calls.is_empty() {
+                trial.pass(Duration::from_millis(1));
+            }
+        }
+        trial.world.apply(&Fault::HealAll);
+        trial.pass(Duration::from_secs(5));
+        trial.call((0, NodeId(3)), "GET k:0", Asked::Get(0));
+        trial.pass(Duration::from_secs(1));
+        let judgement =
+            session::judge(&trial.history, Level::ReadYourWrites, &mut Budget::default());
+        assert_eq!(judgement, Judgement::Holds, "seed {seed}");
+    }
 }
