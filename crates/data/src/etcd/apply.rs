@@ -74,10 +74,10 @@ impl Choosing<'_, '_> {
                 self.pass(Span(key, range_end))
             }
             Request::Put(put) => {
+                demand(put.lease == 0, Error::NO_LEASE)?;
                 let is_there = || Span(&put.key, &[]).found(view).next().is_some();
                 demand(!(put.ignore_value || put.ignore_lease) || is_there(), Error::NOT_FOUND)?;
-                demand(put.value.len() <= view.max_value(), Error::TOO_LARGE)?;
-                demand(put.lease == 0, Error::NO_LEASE)
+                demand(put.value.len() <= view.max_value(), Error::TOO_LARGE)
             }
             Request::DeleteRange(delete) => self.pass(Span(&delete.key, &delete.range_end)),
             Request::Txn(txn) => {

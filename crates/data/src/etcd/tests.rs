@@ -129,7 +129,7 @@ fn a_refusal_anywhere_in_a_transaction_leaves_all_undone() {
         (txn(("a", 9), &[delete("\0", "\0")], &[]), Error::DUPLICATE),
         (txn(("a", 9), &vec![Request::Range(all()); 127], &[]), Error::TOO_MANY),
         (put("z", &"x".repeat(super::MAX_REQUEST)), Error::TOO_LARGE),
-        (Request::Put(PutRequest { lease: 7, ..blank() }), Error::NO_LEASE),
+        (Request::Put(PutRequest { lease: 7, ignore_value: true, ..blank() }), Error::NO_LEASE),
         (Request::Put(PutRequest { ignore_value: true, ..blank() }), Error::NOT_FOUND),
         (Request::Range(RangeRequest { revision: 3, ..all() }), Error::COMPACTED),
         (Request::Range(RangeRequest { revision: 9, ..all() }), Error::FUTURE),
