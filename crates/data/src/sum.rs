@@ -64,6 +64,12 @@ impl Sum {
         }
     }
 
+    /// The entry under `key`, which had this `weight`, is now `entry`.
+    pub(crate) fn reweigh(&mut self, key: &[u8], entry: &Entry, weight: &mut u64) {
+        let before = core::mem::replace(weight, self.weigh(key, entry));
+        self.add(key, weight.wrapping_sub(before));
+    }
+
     fn note(&mut self, key: &[u8]) {
         if let Some(changes) = &mut self.changes {
             changes.note(key);

@@ -14,6 +14,12 @@ use wire::wire_struct;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnId(pub u64);
 
+impl From<ConnId> for u64 {
+    fn from(id: ConnId) -> u64 {
+        id.0
+    }
+}
+
 /// From the machine to the node.
 #[derive(Clone, Debug)]
 pub enum Request {
@@ -48,6 +54,8 @@ pub enum Request {
     },
     /// Another node of the cluster says that this one was struck out.
     Dismissed,
+    /// The node is about to be stopped: others are to lead what it leads ([`crate::Node::is_resigning`]).
+    Resign,
     /// What the engine answers to an [`Output::Table`], in the order of those.
     Table(Answer),
 }

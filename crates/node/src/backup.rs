@@ -282,7 +282,7 @@ impl Node {
             Some(backup) => view.serves(backup),
             None => view.is_backup(),
         };
-        if group.view.as_ref().is_some_and(wanted) {
+        if group.view.as_deref().is_some_and(wanted) {
             self.end_view(id);
         }
     }

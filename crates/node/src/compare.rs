@@ -45,7 +45,7 @@ pub(crate) struct Compared {
     /// This replica is not what a majority is.
     pub(crate) quarantined: bool,
     /// The state that it will have instead.
-    rebuild: Option<Rebuild>,
+    rebuild: Option<Box<Rebuild>>,
 }
 
 #[derive(Clone, Debug)]
@@ -217,7 +217,8 @@ impl Node {
         if !idle || group.raft.is_leading() || group.leader_node().is_none() {
             return;
         }
-        group.compared.rebuild = Some(Rebuild { backup, seq: 0, machine: None, whole: false });
+        group.compared.rebuild =
+            Some(Box::new(Rebuild { backup, seq: 0, machine: None, whole: false }));
         self.rebuild_request(now, id, Export::Begin { backup }, out);
     }
 
@@ -273,7 +274,8 @@ impl Node {
     /// Takes the fetched state over, once this replica's own log reaches it: what follows is applied from there.
     pub(crate) fn rebuilt(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let Some(Rebuild { machine: Some(machine), whole: true, .. }) = &group.compared.rebuild
+        let Some(Rebuild { machine: Some(machine), whole: true, .. }) =
+            group.compared.rebuild.as_deref()
         else {
             return;
         };

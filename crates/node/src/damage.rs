@@ -60,7 +60,7 @@ impl Node {
         }
         self.write_base(out);
         Node::event(out, Event::Damaged { keyspace, place });
-        for (_, read) in reads {
+        for read in reads.values() {
             self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
         }
     }

@@ -24,7 +24,7 @@ impl Node {
         match proposed {
             Ok(index) => group.tick = Some(index),
             Err(leader) => {
-                for (_, read) in core::mem::take(&mut group.reads) {
+                for read in core::mem::take(&mut group.reads).values() {
                     self.answer_read(now, id, read.asker, Outcome::NotLeader(leader), out);
                 }
             }

@@ -72,14 +72,14 @@ use crate::api::ConnId;
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use stdx::{Bytes, Duration, Instant};
+use stdx::{Bytes, Duration, Instant, Numbered};
 use wire::resp::{Args, Reply, Version};
 
 /// Everything the gateway of one node knows.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Gateway {
-    pub(crate) conns: BTreeMap<ConnId, Conn>,
-    pub(crate) ops: BTreeMap<u64, Op>,
+    pub(crate) conns: Numbered<ConnId, Conn>,
+    pub(crate) ops: Numbered<u64, Op>,
     /// The writes among `ops`, by group: the first of a group is its low-water mark.
     pub(crate) writes: BTreeSet<(GroupId, u64)>,
     /// When which connection's request must be answered with an error.
@@ -330,8 +330,7 @@ impl Gateway {
             assert!(conn.busy.is_some(), "a deadline for nothing");
         }
         // Of all requests the oldest: each is that some time.
-        if let Some((number, Op { owner: Owner::Conn(conn, part), .. })) =
-            self.ops.first_key_value()
+        if let Some((number, Op { owner: Owner::Conn(conn, part), .. })) = self.ops.iter().next()
             && let Some(conn) = self.conns.get(conn)
         {
             let part = conn.busy.as_ref().and_then(|busy| busy.parts.get(*part));

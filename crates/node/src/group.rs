@@ -10,10 +10,10 @@ use crate::message::Replica;
 use crate::proposal::Body;
 use crate::snapshot::{Kept, View};
 use crate::staging::Staging;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use protocol::{Effects, Protocol};
 use raft::{Entry, Raft};
-use stdx::{NodeId, Now, Position, WallClock};
+use stdx::{NodeId, Now, Numbered, Position, WallClock};
 use storage::TableId;
 use wire::wire_struct;
 
@@ -36,8 +36,8 @@ pub struct Group {
     pub(crate) applying: bool,
     /// The indexes of the last entries in a row that only moved the time on.
     pub(crate) ticks: core::ops::Range<u64>,
-    /// Reads by context: waiting for confirmation, or for the state to reach their index.
-    pub(crate) reads: BTreeMap<u64, PendingRead>,
+    /// Reads by number: waiting for confirmation, or for the state to reach their index.
+    pub(crate) reads: Numbered<u64, PendingRead>,
     pub(crate) next_context: u64,
     /// Forwarded writes appended in this term and not applied yet: a retry needs no second entry.
     pub(crate) forwarded: BTreeSet<(NodeId, u64, u64)>,
@@ -46,9 +46,9 @@ pub struct Group {
     /// The index of a tick that is on its way.
     pub(crate) tick: Option<u64>,
     /// The frozen view, if a snapshot is being written or sent.
-    pub(crate) view: Option<View>,
+    pub(crate) view: Option<Box<View>>,
     /// The snapshot being received.
-    pub(crate) staging: Option<Staging>,
+    pub(crate) staging: Option<Box<Staging>>,
     /// Which records are still needed.
     pub(crate) kept: Kept,
     /// Whether it holds what the others hold.
@@ -96,8 +96,18 @@ pub(crate) struct PendingRead {
     pub(crate) seed: Option<u64>,
     /// The load it waits for.
     pub(crate) loading: Option<u64>,
-    /// What must be applied; `None` until the leader is confirmed.
-    pub(crate) index: Option<u64>,
+    pub(crate) proof: Proof,
+}
+
+/// How far a read is from being known to see all that was committed when it came.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// The core is asked when the turn ends; a follower's only if the read is to be answered `here`.
+    Wanted { here: bool },
+    /// The core was asked under this context, after the read had come.
+    Asked(u64),
+    /// It will, once this index is applied.
+    Index(u64),
 }
 
 /// Who wants an answer from a group.
@@ -126,7 +136,7 @@ impl Group {
             paused: None,
             applying: false,
             ticks: 0..0,
-            reads: BTreeMap::new(),
+            reads: Numbered::default(),
             next_context: 0,
             forwarded: BTreeSet::new(),
             rounds: Rounds::default(),

@@ -1,5 +1,6 @@
 //! Driving the replicas: inputs to their cores, what the cores say, entries applied.
 
+mod ahead;
 mod reads;
 
 use crate::api::Event;
@@ -10,6 +11,7 @@ use crate::message::{Content, GroupId, Record};
 use crate::proposal::{Body, Proposal};
 use crate::seal;
 use crate::state::{Node, Timer};
+use ahead::Ahead;
 use alloc::collections::VecDeque;
 use protocol::{Effects, Input, Protocol};
 use raft::{Entry, Kind, Raft};
@@ -21,6 +23,8 @@ const APPLY_BYTES: usize = 256 << 10;
 /// Entries of so many bytes are applied a turn after their commit: disks and peers get this turn's work first, and do
 /// it meanwhile.
 const LATER_BYTES: usize = 16 << 10;
+/// A node with so many timers is crowded ([`raft::Config::crowded`]): nearly each is of a group that was awake lately.
+const CROWDED: usize = 48;
 
 impl Node {
     /// Steps a group's core and passes on what it emits; what it says is queued for [`Node::settle`].
@@ -41,6 +45,8 @@ impl Node {
         }
         let effects = &mut self.effects.0;
         effects.rebase(out.reached());
+        // Declarations wait until every node has heard of the catalog's commits.
+        group.raft.set_crowded(self.timers.len() >= CROWDED && id != CATALOG_GROUP);
         group.raft.step(now, input, effects);
         group.raft.check();
         self.census.look(id, group);
@@ -75,8 +81,10 @@ impl Node {
         }
         assert_eq!(said.outputs.len(), 0, "raft's outputs are all early (its lib.rs says why)");
         self.said.extend(said.early_outputs.map(|output| (id, output)));
-        let deadline = group.raft.deadline();
-        self.timers.set(Timer::Raft(id), deadline);
+        // Nearly every message moves a deadline on, and few are reached: to ring early costs one look.
+        if let Some(deadline) = group.raft.deadline() {
+            self.timers.no_later(Timer::Raft(id), deadline);
+        }
     }
 
     /// Handles all that the cores have said, and what follows from it, until nothing is left.
@@ -137,7 +145,7 @@ impl Node {
         if leading {
             self.census.unsettled.insert(id);
             group.elections += 1;
-        } else if group.view.as_ref().is_some_and(crate::snapshot::View::is_backup) {
+        } else if group.view.as_deref().is_some_and(crate::snapshot::View::is_backup) {
             group.view = None; // Its steps go to whoever leads now, and fail there.
             group.machine.thaw();
         }
@@ -209,7 +217,8 @@ impl Node {
         let payloads = if scripts && group.may_rehearse(self.config.planted) {
             group.machine.rehearse(id, bodies, &mut propose)
         } else {
-            let sealed = |it: Proposal| seal::command(id, &it, it.body.operation.bytes());
+            let mut room = Vec::new();
+            let sealed = |it: Proposal| seal::command(id, &it, &mut room);
             bodies.drain(..).map(propose).map(sealed).collect()
         };
         group.next_context += 1;
@@ -229,7 +238,10 @@ impl Node {
     fn committed(&mut self, now: Now, id: GroupId, entries: Vec<Entry>, out: &mut Effects<Node>) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let bytes: usize = entries.iter().map(Entry::bytes).sum();
-        group.queue.extend(entries);
+        match group.queue.is_empty() {
+            true => group.queue = entries.into(),
+            false => group.queue.extend(entries),
+        }
         group.round_trips(now.mono);
         // Who hands over must answer while it leads, and a move goes on only when all is applied.
         if bytes >= LATER_BYTES && !group.raft.is_handing_over() && !self.catalog().is_moving(id) {
@@ -242,8 +254,7 @@ impl Node {
     /// Applies what is committed, until a key must be loaded; then what waited for it.
     pub(crate) fn apply(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let planted = self.config.planted;
-        let mut applied = false;
-        let mut bytes = 0;
+        let (mut applied, mut bytes, mut ahead) = (false, 0, Ahead::default());
         let limit = self.cache_limit();
         loop {
             let wants = self.wants(id);
@@ -264,7 +275,7 @@ impl Node {
                 self.sum_if_due(id, out);
                 continue;
             };
-            let proposal = match seal::open(id, payload, planted) {
+            let proposal = match ahead.open(group, (entry.index, payload), planted) {
                 Ok(proposal) => proposal,
                 // It would differ from every replica that can read it: serving no more is the only safe answer.
                 Err(broken) => {

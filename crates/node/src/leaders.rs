@@ -15,7 +15,7 @@
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
 //! than a heartbeat's interval and [`TIMES`] as long as at the best half of its peers, for [`SURE`] intervals in a
 //! row; and is so until it was not for [`HEALED`]. If all disks are slow, nobody is. One whose clock is wrong counts as
-//! slow (`clocks`).
+//! slow (`clocks`); so does one that is about to be stopped, which hands over all at once ([`Node::resign`]).
 
 use crate::catalog::CATALOG_GROUP;
 use crate::clocks::Reading;
@@ -79,6 +79,8 @@ pub(crate) struct Leaders {
     doubts: u32,
     /// Groups that were to go, and until when they are left alone.
     tried: BTreeMap<GroupId, Instant>,
+    /// This node is about to be stopped.
+    resigned: bool,
 }
 
 /// How long records take to be durable: one at a time is followed.
@@ -148,6 +150,12 @@ impl Leaders {
 /// How good a leader a node is for a group: by the first that differs.
 type Fitness = (bool, bool);
 
+impl Group {
+    fn is_between_leaders(&self) -> bool {
+        self.raft.is_handing_over() || self.raft.leader().is_none()
+    }
+}
+
 impl Node {
     pub(crate) fn leaders_interval(&self) -> Duration {
         self.config.election.1 * 2
@@ -202,7 +210,7 @@ impl Node {
         self.look_at_rates(now, holds, out);
         self.rates.speaks(now);
         let slow = self.leaders.slow && !planted.is(Mutant::IgnoreSlowness);
-        let slow = slow || self.clocks.off.is_some();
+        let slow = slow || self.clocks.off.is_some() || self.leaders.resigned;
         let sending = self.sending(&self.leaders.sending, self.leaders_interval());
         self.leaders.sending.clone_from(&sending);
         let (zone, clock) = (self.config.zone.clone(), self.clocks.reading(now));
@@ -230,6 +238,22 @@ impl Node {
         self.hand_out(now, all, out);
     }
 
+    /// This node is about to be stopped. What it leads then has no leader for an election timeout; what it hands over,
+    /// for two syncs and round trips.
+    pub(crate) fn resign(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.leaders.resigned = true;
+        self.leaders
+            .tried
+            .retain(|id, _| self.groups.get(id).is_some_and(|it| it.is_between_leaders()));
+        self.place_leaders(now, out);
+    }
+
+    /// Whether a group that it hands over for [`crate::Request::Resign`] has no new leader yet: that may need its vote.
+    pub fn is_resigning(&self) -> bool {
+        let mut handed = self.leaders.tried.keys().filter_map(|id| self.groups.get(id));
+        self.leaders.resigned && handed.any(|group| group.is_between_leaders())
+    }
+
     /// A peer says how it fares.
     pub(crate) fn hear_standing(&mut self, now: Now, from: NodeId, standing: Standing) {
         self.clocks.heard(now, (self.identity.node, from), &standing.clock);
@@ -246,7 +270,7 @@ impl Node {
         let mut to_even_out = ((all[&me].leads - fewest) / sharers).max(1);
         let mut moved = 0;
         for id in self.census.led_by(me).collect::<Vec<_>>() {
-            if moved == MOST {
+            if moved == MOST && !self.leaders.resigned {
                 break;
             }
             let group = &self.groups[&id];

@@ -28,7 +28,7 @@ use crate::proposal::{Body, Operation, Outcome};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
-use stdx::{Mutant, NodeId, NodeSet, Now};
+use stdx::{Mutant, NodeId, NodeSet, Now, Numbered};
 use wire::wire_struct;
 
 /// What a node remembers of groups that were moved; durable.
@@ -118,7 +118,7 @@ impl Node {
         if let Some(group) = &group {
             self.census.remove(id, group);
         }
-        let (held, reads) = group.map_or((None, BTreeMap::new()), |g| (Some(g.info), g.reads));
+        let (held, reads) = group.map_or((None, Numbered::default()), |g| (Some(g.info), g.reads));
         let info = held.or(lost).expect("only what is here is deleted");
         if !self.config.planted.is(Mutant::ForgetTombstone) {
             self.moves.gone.insert(id, info.replica);
@@ -127,7 +127,7 @@ impl Node {
         self.write_base(out);
         self.release_log(out);
         Node::event(out, Event::ReplicaDeleted { keyspace: info.keyspace.name });
-        for (_, read) in reads {
+        for read in reads.values() {
             self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
         }
         self.resubmit_group(now, id, out);

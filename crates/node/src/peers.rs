@@ -288,11 +288,16 @@ impl Node {
         self.timers.set(Timer::Alive, (self.cluster.nodes.len() > 1).then_some(next));
     }
 
-    /// A group's deadline has passed. If it is led here, and all its nodes understand, it may go quiet instead.
+    /// A group's timer has rung, perhaps early. One that is led here, and all of whose nodes understand, may go quiet
+    /// when its deadline has passed.
     pub(crate) fn raft_due(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         use protocol::Protocol;
         let me = self.identity.node;
         let Some(group) = self.groups.get(&id) else { return };
+        let deadline = group.raft.deadline();
+        if deadline.is_none_or(|at| at > now.mono) {
+            return self.timers.set(Timer::Raft(id), deadline);
+        }
         let members = &group.info.keyspace.members;
         if group.raft.is_leading()
             && members.iter().all(|(_, node)| *node == me || self.alive.understands(*node))

@@ -23,7 +23,7 @@ use data::Db;
 use protocol::{Effects, Protocol};
 use raft::Raft;
 use sorted::Found;
-use stdx::{Mutant, NodeId, Now, Position, Prng};
+use stdx::{Duration, Mutant, NodeId, Now, Position, Prng};
 use storage::{Damage, GroupMask, TableId};
 
 /// What [`crate::open`] knows before the records are read.
@@ -95,6 +95,7 @@ pub(crate) fn rebuild(
         said: Default::default(),
         gateway: Gateway::default(),
         gathered: Gathered::default(),
+        unasked: BTreeSet::new(),
         awaited: BTreeSet::new(),
         base_at,
         logged,
@@ -192,7 +193,7 @@ impl Node {
         assert_eq!(raft.mark().index, machine.applied(), "core and state start from one snapshot");
         // Up to an index that the log reaches it is one of our own, or was overtaken; a whole one was installed.
         let part = |it: &Staging| it.loading.index > raft.last_index() && !it.loading.whole();
-        let staging = found.staging.filter(part);
+        let staging = found.staging.filter(part).map(Box::new);
         if let Some(staging) = &staging {
             raft.has_staged(staging.reached());
         }
@@ -233,7 +234,12 @@ impl Node {
             election: self.config.election,
             heartbeat: self.config.heartbeat,
             tell_within: self.config.heartbeat / 5,
-            spare_for: self.config.heartbeat / 10,
+            // Every node routes by the catalog, whether or not a commit waits for it.
+            spare_for: if info.group == CATALOG_GROUP {
+                Duration::ZERO
+            } else {
+                self.config.heartbeat / 10
+            },
             // Small in the simulator, so that snapshots are sent and appends take several messages.
             keep_bytes: usize::try_from(self.config.snapshot_bytes)
                 .map_or(16 << 20, |b| b.min(16 << 20)),

@@ -21,6 +21,8 @@ use wire::{Reader, Wire, WireError};
 
 /// The bytes of the longest number, and of every number in a sealed head.
 const WIDE: usize = 10;
+/// The bytes of a group's number, with which a checksum begins.
+const GROUP: usize = size_of::<GroupId>();
 /// Begins a sealed chunk. Far, in bits, from those of [`PLAIN`].
 const SEALED: u8 = 0xa5;
 const VERSION: u8 = 1;
@@ -75,18 +77,21 @@ fn compare(sealed: u32, found: u32, planted: Planted) -> Result<(), Broken> {
     }
 }
 
-/// The encoding of `proposal`, of about `size` bytes, sealed for `group`. The low half of its seed is replaced.
-pub(crate) fn command(group: GroupId, proposal: &Proposal, size: usize) -> Bytes {
+/// The encoding of `proposal`, sealed for `group`. The low half of its seed is replaced. It is put together in `room`,
+/// which serves a whole round.
+pub(crate) fn command(group: GroupId, proposal: &Proposal, room: &mut Vec<u8>) -> Bytes {
     let chance = proposal.seed & !u64::from(u32::MAX);
-    let mut out = Vec::with_capacity(size + 3 * WIDE);
-    proposal.stamp.encode(&mut out);
-    let at = out.len();
-    out.extend_from_slice(&wide(chance));
-    out.extend_from_slice(&wide(proposal.limit as u64));
-    proposal.body.encode(&mut out);
-    let sum = crc32c_append(crc32c(&group.to_le_bytes()), &out);
-    out[at..at + WIDE].copy_from_slice(&wide(chance | u64::from(sum)));
-    Bytes::from(out)
+    room.clear();
+    room.reserve(GROUP + 3 * WIDE + proposal.body.operation.bytes());
+    room.extend_from_slice(&group.to_le_bytes());
+    proposal.stamp.encode(room);
+    let at = room.len();
+    room.extend_from_slice(&wide(chance));
+    room.extend_from_slice(&wide(proposal.limit as u64));
+    proposal.body.encode(room);
+    let sum = crc32c(room);
+    room[at..at + WIDE].copy_from_slice(&wide(chance | u64::from(sum)));
+    Bytes::from(&room[GROUP..])
 }
 
 /// Whether a command is what was sealed for `group`; commands of release 0.1 are not, and taken as they are.
@@ -111,9 +116,12 @@ pub(crate) fn intact(group: GroupId, payload: &[u8], planted: Planted) -> Result
     if payload.len() - before_limit != at + WIDE {
         return Err(Broken::Unreadable(WireError::Invalid("seed of a sealed proposal")));
     }
-    let mut sum = crc32c_append(crc32c(&group.to_le_bytes()), &payload[..at]);
-    sum = crc32c_append(sum, &wide(seed & !u64::from(u32::MAX)));
-    sum = crc32c_append(sum, &payload[at + WIDE..]);
+    // In one piece: to begin a checksum costs as much as a hundred bytes of it.
+    let mut head = [0; GROUP + 2 * WIDE];
+    head[..GROUP].copy_from_slice(&group.to_le_bytes());
+    head[GROUP..][..at].copy_from_slice(&payload[..at]);
+    head[GROUP + at..][..WIDE].copy_from_slice(&wide(seed & !u64::from(u32::MAX)));
+    let sum = crc32c_append(crc32c(&head[..GROUP + at + WIDE]), &payload[at + WIDE..]);
     compare(seed as u32, sum, planted)
 }
 

@@ -4,19 +4,19 @@
 
 use crate::proposal::{Outcome, Session};
 use alloc::collections::BTreeMap;
-use stdx::NodeId;
+use stdx::{NodeId, Numbered};
 use wire::wire_struct;
 
-/// The window of each gateway's requests.
+/// The window of each gateway's requests. Boxed: a map takes room for eleven at once, in each of thousands of groups.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Sessions(BTreeMap<NodeId, Window>);
+pub(crate) struct Sessions(BTreeMap<NodeId, Box<Window>>);
 
 /// One gateway's life. Bounded by what that gateway has outstanding.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Window {
     life: u64,
     low_water: u64,
-    outcomes: BTreeMap<u64, Outcome>,
+    outcomes: Numbered<u64, Outcome>,
 }
 
 wire_struct!(Window { life, low_water, outcomes });
@@ -41,11 +41,11 @@ impl Sessions {
             return Err(Outcome::Forgotten);
         }
         if session.life > window.life {
-            *window = Window { life: session.life, ..Window::default() };
+            **window = Window { life: session.life, ..Window::default() };
         }
         if session.low_water > window.low_water {
             window.low_water = session.low_water;
-            window.outcomes = window.outcomes.split_off(&session.low_water);
+            window.outcomes.remove_below(session.low_water);
         }
         if session.sequence < window.low_water {
             return Err(Outcome::Forgotten);
@@ -66,14 +66,16 @@ impl Sessions {
         let Some(window) = self.0.get_mut(&session.node) else { return };
         let others = numbers.iter().filter(|number| **number != session.sequence);
         for number in others.filter(|number| **number >= window.low_water) {
-            window.outcomes.entry(*number).or_insert(Outcome::Forgotten);
+            if !window.outcomes.contains_key(number) {
+                window.outcomes.insert(*number, Outcome::Forgotten);
+            }
         }
     }
 
     /// Every window holds only what its gateway may still ask about.
     pub(crate) fn check(&self) {
         for window in self.0.values() {
-            if let Some((first, _)) = window.outcomes.first_key_value() {
+            if let Some(first) = window.outcomes.keys().next() {
                 assert!(*first >= window.low_water, "outcome below the low-water mark");
             }
         }

@@ -180,7 +180,7 @@ impl Node {
     fn give_up_sending(&mut self, id: GroupId) {
         let group = self.groups.get_mut(&id).expect("just seen");
         let sending = |view: &View| matches!(view.purpose, Purpose::Send { .. });
-        if group.view.as_ref().is_some_and(sending) && !self.config.planted.is(Mutant::KeepView) {
+        if group.view.as_deref().is_some_and(sending) && !self.config.planted.is(Mutant::KeepView) {
             group.view = None;
             group.machine.thaw();
         }
@@ -219,7 +219,7 @@ impl Node {
         let first = if plain { Bytes::from(header) } else { sealed };
         let (bytes, given) = (first.len() as u64, Some(first));
         let view = View { mark, purpose, chunks, made: None, next, wanted: None, given, bytes };
-        group.view = Some(view);
+        group.view = Some(Box::new(view));
     }
 
     /// Freezes a view for a backup.
@@ -259,7 +259,7 @@ impl Node {
             out.send(self.identity.node, self.packet(Content::ChunkDurable { group: id }));
             return;
         }
-        let View { mark, bytes, .. } = group.view.take().expect("just seen");
+        let View { mark, bytes, .. } = *group.view.take().expect("just seen");
         group.machine.thaw();
         group.snapshots += 1;
         let keyspace = group.info.keyspace.name.clone();
@@ -336,7 +336,7 @@ impl Node {
         if group.is_quarantined() {
             return;
         }
-        match &group.view {
+        match group.view.as_deref() {
             Some(view) if view.purpose == purpose => {}
             // An older transfer to the same follower is over.
             Some(View { purpose: Purpose::Send { to: other, .. }, .. }) if *other == to => {
@@ -383,11 +383,17 @@ impl Node {
         }
     }
 
-    /// A transfer is over: nobody wants its view any more.
+    /// A transfer is over: nobody wants its view any more. Nor that of one before it to the same follower, which is
+    /// still there if this one had to wait for its first chunk: it would keep every other follower from a snapshot.
     pub(crate) fn transfer_over(&mut self, id: GroupId, to: NodeId, transfer: u64) {
         self.forget_waiting(id, to, transfer);
+        let exactly = self.config.planted.is(Mutant::KeepEarlierView);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
-        if group.view.as_ref().is_some_and(|v| v.purpose == Purpose::Send { to, transfer }) {
+        if let Some(View { purpose: Purpose::Send { to: whom, transfer: its }, .. }) =
+            group.view.as_deref()
+            && *whom == to
+            && (*its == transfer || !exactly)
+        {
             group.view = None;
             group.machine.thaw();
         }

@@ -109,7 +109,7 @@ impl Node {
         }
         let loaded = if seq == 0 {
             let begun = Staging::begin((id, mark.index), (at, &bytes), db, planted);
-            begun.map(|staging| group.staging = Some(staging))
+            begun.map(|staging| group.staging = Some(Box::new(staging)))
         } else {
             match &mut group.staging {
                 Some(staging) if staging.loading.index == mark.index => staging.add(&bytes),

@@ -67,6 +67,8 @@ pub struct Node {
     pub(crate) gateway: Gateway,
     /// Client writes that are proposed when the turn ends.
     pub(crate) gathered: Gathered,
+    /// The groups whose cores are asked about reads then, and whether a follower may answer those.
+    pub(crate) unasked: BTreeSet<(GroupId, bool)>,
     /// The groups here in which clients wait for elements.
     pub(crate) awaited: BTreeSet<GroupId>,
     /// Where the newest `Base` record stands.
@@ -197,7 +199,8 @@ impl Node {
         assert!(self.said.is_empty(), "a core's word was not heard");
         assert!(self.identity.life > 0, "a node without a life");
         let next = self.gateway.deadlines.first().map(|(at, _)| *at);
-        assert_eq!(self.timers.get(Timer::Request), next, "a deadline that wakes nobody");
+        let wakes = |next| self.timers.get(Timer::Request).is_some_and(|at| at <= next);
+        assert!(next.is_none_or(wakes), "a deadline that wakes nobody");
         self.gateway.check();
         // A group was checked when it was driven; deeper looks take turns.
         if self.steps.is_multiple_of(DEEP_EVERY) {

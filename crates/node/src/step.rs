@@ -37,24 +37,25 @@ impl Protocol for Node {
             Input::Request(Request::Ended { conn }) => self.ended(conn, out),
             Input::Request(Request::Closed { conn }) => self.closed(conn, out),
             Input::Request(Request::Dismissed) => self.dismissed(out),
+            Input::Request(Request::Resign) => self.resign(now, out),
             Input::Request(Request::Table(answer)) => self.table_answered(now, answer, out),
             Input::Deadline => self.expired(now, out),
         }
-        self.settle(now, out);
-        self.pump_all(now, out);
-        self.shed(out);
-        self.leave(now, out);
-        self.tend(out);
-        if self.stopped {
-            self.fall_silent();
-        }
+        self.follow_up(now, out);
     }
 
     fn end_turn(&mut self, now: Now, out: &mut Effects<Node>) {
-        if !self.stopped {
-            self.begin_rounds(now, out);
-            self.settle(now, out);
-            self.feel_pulse(now, out);
+        while !self.stopped {
+            // Reads first: behind entries, a follower would confirm them only after its sync.
+            if self.unasked.is_empty() {
+                self.begin_rounds(now, out);
+                self.settle(now, out);
+            }
+            if self.unasked.is_empty() {
+                return self.feel_pulse(now, out);
+            }
+            self.ask_reads(now, out);
+            self.follow_up(now, out);
         }
     }
 
@@ -76,6 +77,18 @@ impl Protocol for Node {
 }
 
 impl Node {
+    /// All that follows from what the cores were given.
+    fn follow_up(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.settle(now, out);
+        self.pump_all(now, out);
+        self.shed(out);
+        self.leave(now, out);
+        self.tend(out);
+        if self.stopped {
+            self.fall_silent();
+        }
+    }
+
     fn consensus(
         &mut self,
         now: Now,

@@ -281,10 +281,10 @@ impl Node {
 /// The state, the one that a snapshot brings, and the one that a replica in quarantine will have.
 fn machines<'a>(
     live: &'a mut Machine,
-    staging: &'a mut Option<Staging>,
+    staging: &'a mut Option<Box<Staging>>,
     compared: &'a mut Compared,
 ) -> impl Iterator<Item = &'a mut Machine> {
-    let staged = staging.as_mut().map(Staging::machine_mut);
+    let staged = staging.as_deref_mut().map(Staging::machine_mut);
     core::iter::once(live).chain(staged).chain(compared.machine_mut())
 }
 

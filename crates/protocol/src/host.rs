@@ -234,7 +234,9 @@ impl<P: Protocol> Host<P> {
             }
         }
         // Sends, outputs and the release were collected apart; stamps put them back in order (stable).
-        self.held.make_contiguous().sort_by_key(|(stamp, _)| *stamp);
+        if !self.held.iter().is_sorted_by_key(|(stamp, _)| *stamp) {
+            self.held.make_contiguous().sort_by_key(|(stamp, _)| *stamp);
+        }
     }
 
     fn leave(

@@ -18,9 +18,7 @@ impl Raft {
             return;
         }
         self.commit_to(held, out);
-        if !self.config.spare_for.is_zero() {
-            self.leader_mut().expect("seen above").thrift.quickest = self.holders(held);
-        }
+        self.note_quickest(now, held, out);
         if self.config.planted.is(Mutant::ConfigurationWhenCommitted) {
             self.follow_configuration(now, out);
         }
@@ -66,7 +64,7 @@ impl Raft {
         }
         if within.is_zero() {
             self.tell_commit(peer, out);
-        } else {
+        } else if !self.config.crowded || !self.is_idle(now) {
             self.deadline = self.deadline.min(now + within);
         }
     }

@@ -22,9 +22,12 @@ pub struct Config {
     /// How long followers may wait to hear that something is committed, if nothing else is to be said to them: they
     /// need it to apply, not to answer. Zero: no time.
     pub tell_within: Duration,
-    /// How long entries may be kept from followers that the last commit did not wait for, so that they get many at
-    /// once; by so much a commit is late if one of the others stalls. Zero: all go to all at once.
+    /// How long after the last commit entries may still be kept from followers that it did not wait for, so that they
+    /// get many at once; by so much a commit is late if one of the others stalls. Zero: all go to all at once.
     pub spare_for: Duration,
+    /// The host has so many groups at work that their heartbeats would outweigh their entries: unless it is read,
+    /// this one goes quiet as soon as it may, and tells of commits no sooner. See [`Raft::set_crowded`].
+    pub crowded: bool,
     /// Bytes of entries in one AppendEntries (a single larger entry still goes, alone).
     pub max_append_bytes: usize,
     /// What may be on its way to one follower, unacknowledged.
@@ -67,6 +70,7 @@ impl Config {
             heartbeat: Duration::from_millis(50),
             tell_within: Duration::ZERO,
             spare_for: Duration::ZERO,
+            crowded: false,
             max_append_bytes: 1 << 20,
             max_inflight: Inflight { messages: 16, bytes: 8 << 20 },
             keep_bytes: 16 << 20,

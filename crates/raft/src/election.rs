@@ -219,7 +219,7 @@ impl Raft {
     fn become_leader(&mut self, now: Instant, out: &mut Effects<Raft>) {
         assert_eq!(self.vote, Some(self.config.id), "elected without its own vote");
         let last = self.log.last().index;
-        let progress = |id| (id, Progress::new(last, now));
+        let progress = |id| (id, Progress::new(last, now).into());
         self.role = Role::Leader(Leader {
             followers: self.peers().into_iter().map(progress).collect(),
             own: 0,

@@ -83,7 +83,7 @@ impl Raft {
                 && matches!(progress.flow, Flow::Replicate { .. })
                 && self.caught_up(progress, now)
         };
-        let heirs = leader.followers.iter().filter(able);
+        let heirs = leader.followers.iter().map(|(id, it)| (id, &**it)).filter(able);
         heirs.max_by_key(|(id, p)| (p.priority, p.matched, Reverse(**id))).map(|(id, _)| *id)
     }
 

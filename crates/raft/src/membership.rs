@@ -166,7 +166,7 @@ impl Raft {
         let (peers, last) = (self.peers(), self.log.last().index);
         let Ok(leader) = self.leader_mut() else { return };
         for peer in &peers {
-            leader.followers.entry(*peer).or_insert_with(|| Progress::new(last, now));
+            leader.followers.entry(*peer).or_insert_with(|| Progress::new(last, now).into());
         }
         leader.followers.retain(|id, progress| {
             let stays = peers.contains(id);

@@ -7,6 +7,11 @@
 //! it and has no deadline from then on; when all have acknowledged, the leader has none either. If one does not within
 //! the shortest election timeout, all are woken by a heartbeat.
 //!
+//! **On a crowded host** ([`crate::Config::crowded`]) a proposal is no reason to stay awake, nor to ask anybody: the
+//! entry wakes the followers, and `Quiet` at the next heartbeat's time tells them of its commit. A group that is
+//! written now and then pays one round for it, not a dozen. Reads keep a group awake as ever: its lease lives on
+//! heartbeats, and a follower's read on hearing of commits.
+//!
 //! **Waking.** A leader wakes by a proposal, by a read, or by whoever stands and may be right, or refuses it; its first
 //! round, or the entry itself, wakes the followers: every word of a leader but `Quiet` arms them. A follower wakes by a
 //! read that asks the leader, and when its host says that the leader's node is silent or was started again
@@ -57,10 +62,20 @@ impl Raft {
         self.rest.quiet
     }
 
-    /// A leader has something to do.
+    /// Whether the host is crowded from now on.
+    pub fn set_crowded(&mut self, crowded: bool) {
+        self.config.crowded = crowded;
+    }
+
+    /// A leader has something to do, and is likely to have more.
     pub(crate) fn active(&mut self, now: Instant) {
         self.rest.active = now;
         self.rest.asked = None;
+    }
+
+    /// Whether it has had nothing of that kind for the longest election timeout.
+    pub(crate) fn is_idle(&self, now: Instant) -> bool {
+        now.since(self.rest.active) >= self.config.election.1
     }
 
     /// Nobody is quiet who has something to do, or nobody to wait for.
@@ -104,7 +119,9 @@ impl Raft {
             ),
             Input::Deadline => false,
         };
-        if wakes {
+        if self.config.crowded && matches!(input, Input::Request(Request::Propose { .. })) {
+            self.stir(now);
+        } else if wakes {
             self.wake_leader(now, out);
         }
     }
@@ -116,16 +133,22 @@ impl Raft {
         self.configuration().contains(from) || *last >= self.log.last()
     }
 
-    /// Leads aloud again. What it has not heard of its followers while it did not ask says nothing about them.
+    /// Leads aloud again.
     fn wake_leader(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        self.rest.quiet = false;
+        self.stir(now);
         self.active(now);
+        self.heartbeat(now, out);
+    }
+
+    /// A leader has a deadline again. What it has not heard of its followers while it did not ask says nothing about
+    /// them.
+    fn stir(&mut self, now: Instant) {
+        self.rest.quiet = false;
         self.deadline = now + self.config.heartbeat;
         if let Ok(leader) = self.leader_mut() {
             leader.followers.values_mut().for_each(|progress| progress.heard = now);
             leader.disk.1 = now; // Nothing was owed until now.
         }
-        self.heartbeat(now, out);
     }
 
     /// The host would have it quiet; a heartbeat is due.
@@ -174,8 +197,7 @@ impl Raft {
             let handing_over = leader.handover.is_some();
             reads && caught_up && content && !handing_over && leader.own == last
         };
-        let idle: Duration = now.since(self.rest.active);
-        let idle = self.commit == last && self.is_settled() && idle >= patience.1;
+        let idle = self.commit == last && self.is_settled() && self.is_idle(now);
         idle && self.leads().is_some_and(settled)
     }
 

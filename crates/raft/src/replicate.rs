@@ -46,7 +46,9 @@ impl Raft {
             out.output_early(Output::Refused { context, leader: Some(*to) });
             return Err(Ignored::HandingOver);
         }
-        self.active(now);
+        if !self.config.crowded {
+            self.active(now);
+        }
         let bytes = payloads.iter().map(|payload| payload.len()).sum();
         let index = self.append_own(payloads.into_iter().map(Kind::Command), out);
         // Early: it says where the entry stands, not that it will stay.

@@ -34,7 +34,7 @@ impl Raft {
             Flow::Probe { .. } => None,
         };
         let followers = self.leads().into_iter().flat_map(|leader| leader.followers.values());
-        let upto = followers.filter_map(needed).fold(self.commit, u64::min);
+        let upto = followers.filter_map(|it| needed(it)).fold(self.commit, u64::min);
         Room { behind: self.config.keep_bytes, all: self.config.hold_bytes, upto }
     }
 

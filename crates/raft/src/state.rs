@@ -7,6 +7,7 @@ use crate::quiet::Rest;
 use crate::recover::Kept;
 use crate::thrift::Thrift;
 use crate::{Config, LogId, Mark, Output};
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Position, Prng};
@@ -77,7 +78,8 @@ pub(crate) struct Incoming {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Leader {
-    pub(crate) followers: BTreeMap<NodeId, Progress>,
+    /// Boxed: a map takes room for eleven at once, and a node leads thousands of groups of three.
+    pub(crate) followers: BTreeMap<NodeId, Box<Progress>>,
     /// How far its own disk is.
     pub(crate) own: u64,
     /// How far it was at some heartbeat, and when that was first seen or nothing was owed.
@@ -431,7 +433,9 @@ impl Raft {
         }
         self.check_rest(last);
         self.check_questions();
-        if self.steps.is_multiple_of(DEEP_EVERY) {
+        // It walks the log in memory: a long one more rarely, or it would cost each step more than the step.
+        let every = (4 * (last.index - self.log.base().index)).next_power_of_two();
+        if self.steps.is_multiple_of(every.max(DEEP_EVERY)) {
             self.log.check_deep();
         }
     }
@@ -476,5 +480,6 @@ impl Raft {
             assert!(*index <= self.commit, "a read of what is not committed");
         }
         leader.lease.check(leader.reads.round);
+        leader.thrift.check();
     }
 }

@@ -3,7 +3,8 @@
 //! thrifty optimization"). A follower that no commit waits for is spared most of its messages and syncs.
 //!
 //! The majority is the one that made the last commit. Each batch leaves together with a proposal that goes to all, so
-//! the quickest are found anew; if one of them stalls, its commit is late by [`Config::spare_for`] at most.
+//! the quickest are found anew. Once nothing was committed for [`Config::spare_for`], because one of them stalls or
+//! because there is nothing to commit, all get all.
 //!
 //! Nothing here bears on safety: to a spared follower the network is slow.
 
@@ -11,21 +12,34 @@
 use crate::Config;
 use crate::Raft;
 use crate::state::Flow;
-use protocol::{Effects, Instant, Mutant, NodeSet};
+use alloc::vec::Vec;
+use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
 
 /// So many bytes are a batch: beside them a message and a sync cost little.
-const BATCH_BYTES: usize = 64 << 10;
+const BATCH_BYTES: usize = 256 << 10;
+/// Or what has gathered in so many times [`Config::spare_for`].
+const BATCH_TIMES: u32 = 2;
 
 /// Whom a leader spares.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Thrift {
     /// Whose disks made the last commit.
     pub(crate) quickest: NodeSet,
-    /// Followers that are sent no entries for now.
+    /// Followers that are sent no entries for now; none of the quickest.
     pub(crate) spared: NodeSet,
     /// When entries last went to all, and how many bytes were proposed since.
     shared: Instant,
     bytes: usize,
+    /// The last commit, or when the first was spared if that is later.
+    moved: Instant,
+}
+
+impl Thrift {
+    /// Those who made the last commit can make the next.
+    pub(crate) fn check(&self) {
+        assert_eq!(self.spared.overlap(&self.quickest), 0, "one of the quickest is spared");
+        assert!(self.bytes < BATCH_BYTES, "more than a batch is held back");
+    }
 }
 
 impl Raft {
@@ -37,14 +51,16 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) {
         let thrift = &self.leads().expect("it has proposed").thrift;
-        // Half of the time, so that a batch mostly leaves with a proposal, and the deadline is for stalls.
-        let is_soon = now < thrift.shared + self.config.spare_for / 2;
+        let is_soon = now < thrift.shared + self.config.spare_for * BATCH_TIMES;
         if !is_soon || thrift.bytes + bytes >= BATCH_BYTES || !self.reached(&thrift.quickest) {
             return self.feed_all(now, out);
         }
         let leader = self.leader_mut().expect("it has proposed");
         assert!(leader.handover.is_none(), "a proposal while the next leader catches up");
         leader.thrift.bytes += bytes;
+        if leader.thrift.spared.is_empty() {
+            leader.thrift.moved = now;
+        }
         for (id, progress) in &leader.followers {
             // Who is behind catches up at its own pace.
             let is_level = matches!(progress.flow, Flow::Replicate { next, .. } if next == first);
@@ -53,6 +69,21 @@ impl Raft {
             }
         }
         self.peers().into_iter().for_each(|peer| self.feed(peer, now, out));
+    }
+
+    /// The log is committed up to `index`. One who has helped may have been spared since it was sent that: it catches
+    /// up at once, for the next proposal spares the one that it has beaten, and no majority would be fed.
+    pub(crate) fn note_quickest(&mut self, now: Instant, index: u64, out: &mut Effects<Raft>) {
+        if self.config.spare_for.is_zero() {
+            return;
+        }
+        let (quickest, planted) = (self.holders(index), self.config.planted);
+        let thrift = &mut self.leader_mut().expect("it has committed").thrift;
+        let is_back =
+            |id: &NodeId| !planted.is(Mutant::SpareTheQuickest) && thrift.spared.remove(*id);
+        let back: Vec<NodeId> = quickest.iter().filter(is_back).collect();
+        (thrift.quickest, thrift.moved) = (quickest, now);
+        back.into_iter().for_each(|peer| self.feed(peer, now, out));
     }
 
     /// Sends every follower whatever its flow allows: nobody is spared any more.
@@ -66,8 +97,7 @@ impl Raft {
     /// When those who are spared get their batch at the latest.
     pub(crate) fn spared_until(&self) -> Option<Instant> {
         let thrift = &self.leads()?.thrift;
-        assert!(thrift.bytes < BATCH_BYTES, "more than a batch is held back");
         let owes = !thrift.spared.is_empty() && !self.config.planted.is(Mutant::SpareForEver);
-        owes.then(|| thrift.shared + self.config.spare_for)
+        owes.then(|| thrift.moved + self.config.spare_for)
     }
 }

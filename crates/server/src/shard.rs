@@ -13,16 +13,18 @@ use crate::tables::TableThread;
 use node::{ConnId, Event, Output, Request, Status};
 use protocol::{Action, Host, Protocol};
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
-use stdx::{Duration, NodeId, Now, Position};
+use stdx::{Duration, NodeId, Now, Numbered, Position};
 use storage::Answer;
 use tokio::sync::Notify;
 use wire::Batch;
 
 /// How long the node may take to say that its clients are gone.
 const FAREWELL: Duration = Duration::from_millis(250);
+/// How long it waits for others to lead in its place: beyond that an election without it would have been quicker.
+const HANDOVER: Duration = Duration::from_millis(600);
 
 /// A core that this machine can serve: [`node::Node`], or a small one in tests.
 pub(crate) trait Served: Protocol<Request = Request, Output = Output> + 'static {
@@ -32,6 +34,11 @@ pub(crate) trait Served: Protocol<Request = Request, Output = Output> + 'static 
     /// Whether that says that it is ready; asked in every round until it is.
     fn is_ready(&self, now: Now) -> bool {
         self.status(now).ready
+    }
+
+    /// Whether it is still handing over what it led when it heard [`Request::Resign`].
+    fn is_resigning(&self) -> bool {
+        false
     }
 }
 
@@ -43,6 +50,10 @@ impl Served for node::Node {
     fn is_ready(&self, _: Now) -> bool {
         node::Node::is_ready(self)
     }
+
+    fn is_resigning(&self) -> bool {
+        node::Node::is_resigning(self)
+    }
 }
 
 /// Everything the tasks of one node share. All of them run on one thread: no locks, and no borrow is held
@@ -53,7 +64,7 @@ pub(crate) struct Shard<P: Protocol> {
     pub(crate) wake: Notify,
     /// Every round of the loop: there may be room for input again.
     pub(crate) turned: Notify,
-    pub(crate) clients: RefCell<BTreeMap<ConnId, Rc<Conn>>>,
+    pub(crate) clients: RefCell<Numbered<ConnId, Rc<Conn>>>,
     pub(crate) links: Links,
     pub(crate) lines: Lines,
     next_conn: Cell<u64>,
@@ -191,7 +202,7 @@ impl<P: Served> Turns<P> {
         }
     }
 
-    /// Turns until `stop`, then drains for at most `patience` and ends the log.
+    /// Turns until `stop`, then hands over, drains for at most `patience` and ends the log.
     pub(crate) async fn run(mut self, stop: Arc<Notify>, patience: Duration) {
         let stopping = stop.notified();
         tokio::pin!(stopping);
@@ -203,9 +214,25 @@ impl<P: Served> Turns<P> {
                 () = self.wait() => {}
             }
         }
+        self.resign().await;
         self.drain(patience).await;
         self.log.join();
         self.tables.join();
+    }
+
+    /// Lets others lead. Clients are served meanwhile, as at any node.
+    async fn resign(&mut self) {
+        let until = clock::now().mono + HANDOVER;
+        let mut is_told = false;
+        while clock::now().mono < until {
+            is_told = is_told || self.shard.host.borrow_mut().request(Request::Resign).is_ok();
+            self.round();
+            let is_busy = |host: &Host<P>| host.ready() || host.core().is_resigning();
+            if is_told && !is_busy(&self.shard.host.borrow()) {
+                return;
+            }
+            let _ = tokio::time::timeout(Duration::from_millis(20), self.wait()).await;
+        }
     }
 
     async fn drain(&mut self, patience: Duration) {
@@ -299,8 +326,10 @@ impl<P: Served> Turns<P> {
         let mut host = self.shard.host.borrow_mut();
         match answer {
             Ok(batch) => {
-                host.synced(batch.end(), &mut self.actions);
+                // Given back first: the next write may begin at once, and then wants it.
+                let end = batch.end();
                 host.reuse(batch);
+                host.synced(end, &mut self.actions);
             }
             Err(reason) => {
                 host.sync_failed();

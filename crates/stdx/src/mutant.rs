@@ -285,6 +285,12 @@ pub enum Mutant {
     HandedBeforeSync,
     /// raft: followers that were spared get their entries with a later proposal only.
     SpareForEver,
+    /// raft: a follower that has made a commit goes on being spared.
+    SpareTheQuickest,
+    /// node: the view of a transfer that was begun anew stays frozen when the new one ends.
+    KeepEarlierView,
+    /// node: a read is confirmed by the answer to what was asked before it came.
+    ReadRidesOnEarlierQuestion,
     /// raft: a snapshot is installed over a state that is newer.
     InstallOverNewer,
     /// data: a nested transaction of etcd compares with what the operations before it have written.

@@ -34,6 +34,13 @@ impl<T: Ord + Copy> Timers<T> {
         }
     }
 
+    /// Sets the deadline of `name`, unless it has an earlier one.
+    pub fn no_later(&mut self, name: T, deadline: Instant) {
+        if self.get(name).is_none_or(|at| at > deadline) {
+            self.set(name, Some(deadline));
+        }
+    }
+
     /// The deadline of `name`.
     pub fn get(&self, name: T) -> Option<Instant> {
         self.by_name.get(&name).copied()

@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
-use stdx::{Duration, Instant, NodeId, NodeSet, Position, WallClock};
+use stdx::{Duration, Instant, NodeId, NodeSet, Numbered, Position, WallClock};
 
 /// A value with one encoding. `decode(encode(x)) == x`; decoding arbitrary bytes ends in a value or a
 /// [`WireError`], never in a panic, and never allocates more than the input's length allows for.
@@ -258,6 +258,20 @@ impl<K: Wire + Ord, V: Wire> Wire for BTreeMap<K, V> {
             map.insert(K::decode(from)?, V::decode(from)?);
         }
         Ok(map)
+    }
+}
+
+/// As any other map.
+impl<V: Wire> Wire for Numbered<u64, V> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.len().encode(out);
+        for (key, value) in self.iter() {
+            key.encode(out);
+            value.encode(out);
+        }
+    }
+    fn decode(from: &mut Reader<'_>) -> Result<Numbered<u64, V>, WireError> {
+        Ok(BTreeMap::decode(from)?.into_iter().collect())
     }
 }
 

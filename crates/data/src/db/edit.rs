@@ -41,9 +41,7 @@ impl Db {
             entry.modified = cx.index.max(entry.created);
             entry.version += 1;
             let before = core::mem::replace(&mut entry.expiry, expiry);
-            sum.take(key, *weight, true);
-            *weight = sum.weigh(key, entry);
-            sum.add(key, *weight);
+            sum.reweigh(key, entry, weight);
             Some(before)
         });
         let Some(before) = written.flatten() else { return false };
@@ -88,9 +86,7 @@ impl Db {
             let sum = &mut self.sum;
             self.table.change(key, |Kept { entry, weight }| {
                 if write(entry) && !sum.planted.is(Mutant::SumSkipsEdits) {
-                    sum.take(key, *weight, true);
-                    *weight = sum.weigh(key, entry);
-                    sum.add(key, *weight);
+                    sum.reweigh(key, entry, weight);
                 }
                 gone = entry.value.is_gone();
             });

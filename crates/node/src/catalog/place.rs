@@ -28,7 +28,8 @@ impl Catalog {
         let partitions = (0..).zip(names).zip(nodes);
         let partitions = partitions
             .map(|((number, name), nodes)| Partition { number, ..self.seat(name, &nodes) });
-        let partitions = partitions.collect();
+        let mut partitions: Vec<Partition> = partitions.collect();
+        partitions.shrink_to_fit(); // Most have one, and there may be thousands.
         let (name, epoch, scheme) = (String::from(name), self.epoch, contract.scheme());
         let reshard = None;
         let keyspace = Keyspace { name, contract, epoch, active, partitions, scheme, reshard };

@@ -254,14 +254,15 @@ impl Node {
         let busy = self.gateway.conns.get_mut(&id)?.busy.take()?;
         self.gateway.deadlines.remove(&(busy.deadline, id));
         self.gateway.waiting.remove(&id);
-        self.arm_deadlines();
         Some(busy)
     }
 
-    /// The earliest deadline of all requests is when the node wants to be woken.
+    /// The node wants to be woken no later than the earliest deadline of all requests. Nearly every request is answered
+    /// long before its own, so the timer is not moved on with each: ringing early costs one look.
     pub(crate) fn arm_deadlines(&mut self) {
-        let next = self.gateway.deadlines.first().map(|(at, _)| *at);
-        self.timers.set(Timer::Request, next);
+        if let Some((next, _)) = self.gateway.deadlines.first() {
+            self.timers.no_later(Timer::Request, *next);
+        }
     }
 
     /// Requests whose deadline has passed are answered with what is known about them.

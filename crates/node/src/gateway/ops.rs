@@ -78,9 +78,7 @@ impl Node {
             self.gateway.writes.insert((group, number));
             author.into_iter().for_each(|id| self.sign(id, group, number));
         }
-        if self.timers.get(Timer::Retry).is_none_or(|at| at > due) {
-            self.timers.set(Timer::Retry, Some(due));
-        }
+        self.timers.no_later(Timer::Retry, due);
         number
     }
 

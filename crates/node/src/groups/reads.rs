@@ -1,12 +1,17 @@
-//! Reads of a replica: confirmed by its core, answered once its state is there.
+//! Reads of a replica: confirmed by its core, answered once its state is there. All that a turn brings share one
+//! question to the core (Ongaro's thesis, section 6.4): the first would else begin a round that the others must sit
+//! out. Reads and questions are numbered from one count, so a question is about lower numbers only.
 
-use crate::group::{Asker, PendingRead};
+use crate::group::{Asker, Group, PendingRead, Proof};
 use crate::machine::NotYet;
 use crate::message::GroupId;
-use crate::proposal::{Body, Operation, Outcome};
+use crate::proposal::{Body, Item, Operation, Outcome};
 use crate::state::Node;
 use protocol::{Effects, Input};
 use stdx::{Mutant, NodeId, Now};
+
+/// More reads of one group do not wait: who is refused asks again.
+const MOST: usize = 1 << 16;
 
 impl Node {
     /// Someone asks for a linearizable read; answered once confirmed and applied. A follower asks its leader if the
@@ -26,7 +31,8 @@ impl Node {
             return self.answer_read(now, id, asker, outcome, out);
         }
         let planted = self.config.planted;
-        let served = self.groups.get_mut(&id).filter(|group| !group.is_quarantined());
+        let served = self.groups.get_mut(&id);
+        let served = served.filter(|group| !group.is_quarantined() && group.reads.len() < MOST);
         let Some(group) = served else {
             self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
             return;
@@ -37,19 +43,34 @@ impl Node {
         }
         group.next_context += 1;
         let context = group.next_context;
-        let index = planted.is(Mutant::ReadAtFollower).then(|| group.machine.applied());
-        let read = PendingRead { asker, body, wall: None, seed: None, loading: None, index };
+        let unproven = planted.is(Mutant::ReadAtFollower).then(|| group.machine.applied());
+        let proof = unproven.map_or(Proof::Wanted { here }, Proof::Index);
+        let read = PendingRead { asker, body, wall: None, seed: None, loading: None, proof };
         group.reads.insert(context, read);
-        if index.is_some() {
-            self.run_read(now, id, context, out);
-            return;
+        if unproven.is_some() {
+            return self.run_read(now, id, context, out);
         }
-        let request = if here {
-            raft::Request::ReadHere { context }
-        } else {
-            raft::Request::Read { context }
-        };
-        self.drive(now, id, Input::Request(request), out);
+        self.unasked.insert((id, here));
+    }
+
+    /// The turn ends: asks the cores about the reads that it has brought.
+    pub(crate) fn ask_reads(&mut self, now: Now, out: &mut Effects<Node>) {
+        while let Some((id, here)) = self.unasked.pop_first() {
+            let Some(group) = self.groups.get_mut(&id) else { continue };
+            if group.is_quarantined() {
+                self.run_reads(now, id, out); // Since they came: its core may not answer any more.
+                continue;
+            }
+            group.next_context += 1;
+            let context = group.next_context;
+            let new = group.reads.values_mut().filter(|it| it.proof == Proof::Wanted { here });
+            new.for_each(|read| read.proof = Proof::Asked(context));
+            let request = match here {
+                true => raft::Request::ReadHere { context },
+                false => raft::Request::Read { context },
+            };
+            self.drive(now, id, Input::Request(request), out);
+        }
     }
 
     pub(super) fn read_ready(
@@ -61,10 +82,23 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let planted = self.config.planted;
+        let index = if planted.is(Mutant::ReadBeforeApply) { 0 } else { index };
+        let hasty = planted.is(Mutant::ReadRidesOnEarlierQuestion);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
-        let Some(read) = group.reads.get_mut(&context) else { return };
-        read.index = Some(if planted.is(Mutant::ReadBeforeApply) { 0 } else { index });
-        self.run_read(now, id, context, out);
+        let numbers = match hasty {
+            true => group.reads.keys().copied().collect(),
+            false => group.asked_under(context),
+        };
+        for number in &numbers {
+            group.reads.get_mut(number).expect("just seen").proof = Proof::Index(index);
+        }
+        if let (Some(keys), 2..) = (group.machine.keys(), numbers.len()) {
+            // A batch of several commands sees to its own.
+            let batches = numbers.iter().filter_map(|it| group.reads[it].body.operation.batch());
+            let single = batches.filter(|(items, _)| items.len() == 1);
+            keys.db.touch(single.flat_map(|(items, _)| Item::named(items)));
+        }
+        numbers.into_iter().for_each(|number| self.run_read(now, id, number, out));
     }
 
     pub(super) fn read_refused(
@@ -77,7 +111,9 @@ impl Node {
     ) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let leader = leader.and_then(|replica| group.info.keyspace.node_of(replica));
-        if let Some(read) = group.reads.remove(&context) {
+        let numbers = group.asked_under(context);
+        let refused: Vec<_> = numbers.iter().filter_map(|it| group.reads.remove(it)).collect();
+        for read in refused {
             self.answer_read(now, id, read.asker, Outcome::NotLeader(leader), out);
         }
     }
@@ -102,7 +138,8 @@ impl Node {
         }
         let applied = group.machine.applied();
         let Some(read) = group.reads.get_mut(&context) else { return };
-        if read.index.is_none_or(|index| index > applied) || read.loading.is_some() {
+        if !matches!(read.proof, Proof::Index(index) if index <= applied) || read.loading.is_some()
+        {
             return; // Not confirmed, or not there yet.
         }
         let wall = *read.wall.get_or_insert(now.wall);
@@ -147,5 +184,14 @@ impl Node {
             }
             Err(NotYet::Due) => self.tick(now, id, out),
         }
+    }
+}
+
+impl Group {
+    /// The numbers of the reads that the question of this context was about.
+    fn asked_under(&self, context: u64) -> Vec<u64> {
+        let before = self.reads.iter().take_while(|(number, _)| **number < context);
+        let asked = before.filter(|(_, read)| read.proof == Proof::Asked(context));
+        asked.map(|(number, _)| *number).collect()
     }
 }

@@ -24,6 +24,11 @@ impl Item {
         }
     }
 
+    /// The first key that each command names, if it names any: good enough for a hint.
+    pub(crate) fn named(items: &[Item]) -> impl Iterator<Item = &[u8]> {
+        items.iter().flat_map(Item::commands).filter_map(|args| args.try_get(1))
+    }
+
     /// Of a batch with scripts: where [`Item::Caller`] stands, and whom it names.
     pub(crate) fn caller(items: &[Item]) -> Option<(usize, Option<&User>)> {
         match items {
@@ -93,11 +98,6 @@ fn seeded<T>(mut cx: Context, all: &[T]) -> impl Iterator<Item = (Context, &T)> 
     })
 }
 
-/// The first key that each command names, if it names any: good enough for a hint.
-fn named(items: &[Item]) -> impl Iterator<Item = &[u8]> {
-    items.iter().flat_map(Item::commands).filter_map(|args| args.try_get(1))
-}
-
 fn permit(user: Option<&User>) -> impl Fn(&'static Spec, &Args) -> Result<(), Denial> {
     /// So much of a key's name is told: refusals are remembered with the replies.
     const TOLD: usize = 128;
@@ -128,7 +128,6 @@ impl Keys {
         if Item::caller(items).is_some() {
             return self.scripted(cx, (items, full), published, stage);
         }
-        self.db.touch(named(items));
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
             if replies.full() {
@@ -209,7 +208,9 @@ impl Keys {
         items: &[Item],
         mut run: impl FnMut(Context, &Args) -> Result<Reply, Unready>,
     ) -> Result<Vec<Reply>, Unready> {
-        self.db.touch(named(items));
+        if items.len() > 1 {
+            self.db.touch(Item::named(items));
+        }
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
             if replies.full() {

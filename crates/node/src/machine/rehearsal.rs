@@ -88,7 +88,7 @@ impl Machine {
         mut proposal: Proposal,
         stage: &mut Stage,
     ) -> (Bytes, bool) {
-        let sealed = |it: &Proposal| seal::command(group, it, it.body.operation.bytes());
+        let sealed = |it: &Proposal| seal::command(group, it, &mut Vec::new());
         let is_whole = |it: &Machine| it.keys().is_some_and(|keys| !keys.db.is_spoilt());
         if !can_be_taken_back(&proposal.body.operation) {
             return (sealed(&proposal), false);

@@ -427,7 +427,7 @@ fn golden() {
 fn sealed_and_exported() -> Vec<Vec<u8>> {
     let body = body(Operation::Batch(vec![Item::Command(args("SET k v PX 5"))]));
     let proposal = Proposal { stamp: WallClock(1), seed: 2, limit: 3, body };
-    let sealed = crate::seal::command(1, &proposal, 100).to_vec();
+    let sealed = crate::seal::command(1, &proposal, &mut Vec::new()).to_vec();
     let chunk = crate::seal::Chunks::new(1, 1, Planted::NONE).seal(b"content", true).to_vec();
     let mut machine = Machine::keyspace(data::Db::default(), Planted::NONE);
     machine.apply(1, &proposal);

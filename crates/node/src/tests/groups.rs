@@ -68,3 +68,32 @@ fn there_is_a_limit_and_it_is_told() {
     let bytes = wire::encode(&catalog).len() as u64;
     assert!(bytes < 2 * catalog.bytes() && catalog.bytes() < 3 * bytes, "{bytes} bytes");
 }
+
+/// How many messages a write costs where each of so many groups gets one in 800 ms.
+fn messages_a_write(groups: u64) -> (usize, Cluster) {
+    let mut cluster = Cluster::new(3, plain);
+    (0..groups).for_each(|i| cluster.run(0, &format!("KEYSPACE CREATE k{i}")));
+    cluster.pass(10_000);
+    for _ in 0..5 {
+        cluster.messages = 0;
+        for i in 0..groups {
+            cluster.ask(0, &format!("INCR k{i}:a"));
+            cluster.pass(800 / groups);
+        }
+    }
+    (cluster.messages / usize::try_from(groups).unwrap(), cluster)
+}
+
+#[test]
+fn on_crowded_nodes_a_write_costs_two_rounds_and_a_lost_leader_is_still_missed() {
+    let (few, _) = messages_a_write(4);
+    assert!(few > 30, "{few} messages a write: heartbeats go on where there is room for them");
+    let (many, mut cluster) = messages_a_write(200);
+    assert!(many <= 8, "{many} messages a write");
+    cluster.crash(2);
+    cluster.pass(2_000);
+    assert_eq!(cluster.leaders().len(), 202, "a group is led by nobody");
+    cluster.heard[1].clear();
+    (0..200).for_each(|i| cluster.run(1, &format!("GET k{i}:a")));
+    assert_eq!(cluster.heard[1], "$1\r\n5\r\n".repeat(200));
+}

@@ -2,7 +2,7 @@
 //! return, not on a slow node, in the zone preferred; and at rest once they are there.
 
 use super::*;
-use crate::{DEFAULT_GROUP, GroupId};
+use crate::{Content, DEFAULT_GROUP, GroupId};
 use alloc::collections::{BTreeMap, BTreeSet};
 use stdx::Mutant;
 use wire::Batch;
@@ -27,6 +27,8 @@ pub(super) struct Cluster {
     pub(super) sides: Vec<BTreeSet<NodeId>>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
+    /// How many messages of consensus were sent.
+    pub(super) messages: usize,
 }
 
 impl Cluster {
@@ -44,6 +46,7 @@ impl Cluster {
             asked: 0,
             sides: Vec::new(),
             heard: vec![String::new(); size],
+            messages: 0,
         };
         (0..size).for_each(|n| cluster.start(n));
         cluster
@@ -97,6 +100,8 @@ impl Cluster {
             while let Some(action) = actions.pop_front() {
                 match action {
                     Action::Send { to, message } => {
+                        self.messages +=
+                            usize::from(matches!(message.content, Content::Raft { .. }));
                         self.mail.push_back((NodeId(n as u64 + 1), to, message));
                     }
                     Action::Write(batch) => {
@@ -319,4 +324,27 @@ fn leaders_live_in_the_zone_that_their_keyspace_prefers() {
     assert_eq!(lives_in_its_zone(Planted::NONE), Ok(()));
     let found = lives_in_its_zone(Planted::one(Mutant::IgnoreZone));
     assert!(found.is_err_and(|error| error.contains("are led elsewhere")));
+}
+
+#[test]
+fn who_resigns_hands_over_all_at_once_and_is_missed_by_nobody() {
+    // With the third node down an heir needs the vote of the one that resigns.
+    for third_is_down in [false, true] {
+        let mut cluster = Cluster::new(3, planted(Planted::NONE));
+        (0..210).for_each(|i| cluster.run(0, &format!("KEYSPACE CREATE k{i}")));
+        if third_is_down {
+            cluster.crash(2);
+        }
+        cluster.pass(12 * SECOND);
+        assert!(cluster.spread()[1] > 64, "more than in an interval: {:?}", cluster.spread());
+        cluster.nodes[1].as_mut().unwrap().0.request(Request::Resign).unwrap();
+        cluster.pass(1);
+        assert!(cluster.core(1).is_resigning());
+        cluster.pass(20);
+        assert!(!cluster.core(1).is_resigning());
+        let leaders = cluster.leaders();
+        assert!(leaders.len() == 212 && leaders.values().all(|n| *n != 1), "{leaders:?}");
+        cluster.pass(3 * SECOND);
+        assert_eq!(cluster.spread()[1], 0, "something was handed back");
+    }
 }

@@ -1,4 +1,4 @@
-//! Many clients' writes share a record, a message and a sync.
+//! Many clients' writes share a record, a message and a sync; their reads, a round.
 
 use super::{Trio, config};
 use crate::{Config, ConnId, Content, DEFAULT_GROUP, Request};
@@ -116,4 +116,57 @@ fn refused_while_it_waits(planted: Planted) -> String {
 fn what_was_refused_is_not_proposed_later() {
     assert_eq!(refused_while_it_waits(Planted::NONE), "$-1");
     assert_eq!(refused_while_it_waits(Planted::one(Mutant::ProposeForgotten)), "$1 1");
+}
+
+impl Trio {
+    fn get(&mut self, n: usize, conn: u64) {
+        let commands = vec![["GET", "a"].iter().collect()];
+        self.ask(n, Request::Commands { conn: ConnId(conn), commands });
+    }
+
+    /// Takes the messages of consensus that are such out of the mail.
+    fn intercept(&mut self, is: fn(&Message) -> bool) -> VecDeque<(NodeId, NodeId, crate::Packet)> {
+        let (taken, left) = core::mem::take(&mut self.mail).into_iter().partition(
+            |(_, _, it)| matches!(&it.content, Content::Raft { message, .. } if is(message)),
+        );
+        self.mail = left;
+        taken
+    }
+}
+
+#[test]
+fn reads_of_one_turn_are_confirmed_by_one_round_trip() {
+    let (mut trio, leader) = crowded(|n| Config { misses: (0, 1), ..config(n) });
+    trio.replies.clear();
+    (10..10 + CLIENTS).for_each(|conn| trio.get(leader, conn));
+    trio.turns(3);
+    assert_eq!(trio.replies.len() as u64, CLIENTS);
+}
+
+/// What a follower answers to a read that comes after a write, while the answer to an earlier question is on its way.
+fn read_behind_another(planted: Planted) -> String {
+    let (mut trio, leader) = crowded(|n| Config { planted, misses: (0, 1), ..config(n) });
+    let follower = (leader + 1) % 3;
+    trio.turns(1_000);
+    (1..=2).for_each(|conn| assert_eq!(trio.run(follower, conn, &["READONLY"]), "+OK"));
+    trio.get(follower, 1);
+    let mut answer = VecDeque::new();
+    while answer.is_empty() {
+        trio.turn();
+        answer = trio.intercept(|message| matches!(message, Message::ReadIndexReply { .. }));
+    }
+    trio.cut = Some(NodeId(follower as u64 + 1));
+    assert_eq!(trio.run(leader, 1, &["SET a 2"]), "+OK");
+    trio.get(follower, 2);
+    trio.turn();
+    (trio.cut, trio.mail) = (None, answer);
+    trio.turns(1_000);
+    let (.., reply) = trio.replies.iter().find(|(_, conn, _)| *conn == ConnId(2)).unwrap();
+    reply.clone()
+}
+
+#[test]
+fn a_read_is_confirmed_by_no_question_from_before_it() {
+    assert_eq!(read_behind_another(Planted::NONE), "$1 2");
+    assert_eq!(read_behind_another(Planted::one(Mutant::ReadRidesOnEarlierQuestion)), "$1 1");
 }

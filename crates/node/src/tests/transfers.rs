@@ -177,3 +177,27 @@ fn a_snapshot_goes_on_after_its_follower_was_started_again() {
     assert_eq!(trio.applied(lagging), trio.applied(leader));
     assert_eq!(trio.run(lagging, 1, &["DBSIZE"]), ":40");
 }
+
+/// A transfer is begun anew, and ends while its first chunk waits for its turn: whether a view stays frozen.
+fn stays_frozen(planted: Planted) -> bool {
+    let mut trio =
+        Trio::with(64 << 10, |n| Config { transfer_rate: 10, planted, ..small(2048)(n) });
+    trio.sets(0, 40);
+    let leader = trio.led_by().expect("one leads");
+    let lagging = (leader + 1) % 3;
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    trio.sets(leader, 200);
+    trio.cut = None;
+    let is_frozen = |trio: &Trio| trio.nodes[leader].0.core().groups[&DEFAULT_GROUP].view.is_some();
+    trio.turns(4_000); // The second chunk waits for longer than the core does.
+    assert!(is_frozen(&trio) && !trio.received(lagging));
+    trio.cut = Some(NodeId(leader as u64 + 1));
+    trio.turns(1_000);
+    is_frozen(&trio)
+}
+
+#[test]
+fn a_view_ends_with_the_last_transfer_to_its_follower() {
+    assert!(!stays_frozen(Planted::NONE));
+    assert!(stays_frozen(Planted::one(Mutant::KeepEarlierView)));
+}

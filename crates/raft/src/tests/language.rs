@@ -86,7 +86,7 @@ impl Language for Words {
     /// `one-by-one`: an AppendEntries carries one entry. `lease`: leases, with clocks that are 10 % off at most.
     /// `founded-by 1,2`: the others join later. `prefer 2,2,1`: each mention of a node is one more for its priority.
     /// `declared`: a new group, in which node 1 stands first. `thrifty`: followers are spared for 4 ms. `narrow`: two
-    /// messages may be on their way to a follower.
+    /// messages may be on their way to a follower. `crowded`: the host has many groups at work.
     fn config(&self, id: NodeId, nodes: &NodeSet, options: &[String]) -> Config {
         let mut config = Config { keep_bytes: 0, ..Config::new(id, nodes.clone()) };
         let options: Vec<&str> = options.iter().map(String::as_str).collect();
@@ -95,6 +95,7 @@ impl Language for Words {
             ["one-by-one"] => config.max_append_bytes = 1,
             ["lease"] => config.lease = Some(Drift { ppm: 100_000 }),
             ["thrifty"] => config.spare_for = stdx::Duration::from_millis(4),
+            ["crowded"] => config.crowded = true,
             ["narrow"] => config.max_inflight.messages = 2,
             ["declared"] => config.first = id == NodeId(1),
             ["founded-by", voters] => config.voters = ids(voters).expect("ids"),

@@ -98,6 +98,7 @@ impl Trial {
             heartbeat: Duration::from_millis(beat),
             keep_bytes: if changes { 0 } else { 16 << 20 },
             priority: if changes && !rests { u8::try_from(id.0 % 3).expect("small") } else { 0 },
+            crowded: rests && seed % 3 == 2,
             planted,
             ..Config::new(id, founders.clone())
         };

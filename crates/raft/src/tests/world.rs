@@ -643,8 +643,9 @@ fn equal_seeds_give_equal_runs() {
 }
 
 /// Bugs found in worlds whose members stay.
-pub(super) const MUTANTS: [Mutant; 9] = [
+pub(super) const MUTANTS: [Mutant; 10] = [
     Mutant::InstallOverNewer,
+    Mutant::SpareTheQuickest,
     Mutant::VoteTwice,
     Mutant::ForgetVote,
     Mutant::AckBeforeSync,

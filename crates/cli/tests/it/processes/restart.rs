@@ -105,3 +105,27 @@ fn refuses_what_it_cannot_serve() {
     assert!(said.contains("taken by another process"), "{said}");
     assert_eq!(cluster.client(1).text("PING"), "PONG");
 }
+
+#[test]
+fn a_leader_that_is_stopped_hands_over_first() {
+    let mut cluster = Cluster::start("");
+    // Nobody is an heir before it has said how it fares, and nothing shows when that is: until it was so once.
+    for _ in 0..20 {
+        let leader = cluster.leader();
+        assert_eq!(cluster.client(leader).text("SET a 1"), "OK");
+        let process = cluster.process(leader);
+        process.signal("-TERM");
+        assert!(process.ended().success(), "{}", process.last_words());
+        let words = process.err_to_the_end();
+        cluster.forget(leader);
+        assert_eq!(cluster.client(leader % 3 + 1).text("GET a"), "1");
+        let (_, last) = words.split_once("draining").expect("it says so");
+        let names_heir = |line: &str| line.contains("default") && line.contains("leader=");
+        if last.lines().any(names_heir) {
+            return;
+        }
+        cluster.launch(leader);
+        cluster.wait_ready(leader);
+    }
+    panic!("it ends without having heard of another leader");
+}
