@@ -69,6 +69,12 @@ pub trait Model {
         Vec::new()
     }
 
+    /// Whether a deadline may fire, after so many have (always 0 if their number is not bounded). A model that keeps
+    /// them for where they matter gets further, and says nothing of the schedules that it leaves out.
+    fn may_time_out(&self, _ghost: &Self::Ghost, _fired: u32) -> bool {
+        true
+    }
+
     /// The onlooker sees something; an error is a violation.
     fn watch(
         &self,
@@ -176,8 +182,12 @@ pub struct Scope {
     /// durable at once.
     pub slow_disk: bool,
     /// Whether a delivery that changes nothing and says nothing is a step. If not, the message stays in flight:
-    /// fewer states, and the same nodes can still be reached, as it may arrive later.
+    /// fewer states, and the same nodes can still be reached, as it may arrive later. On a link that keeps the
+    /// order it is a step all the same once another waits behind it.
     pub idle_steps: bool,
+    /// Whether a deadline fires only when no message can arrive and no write end: timeouts are long. Far fewer states,
+    /// and none of the races between a deadline and what would have made it needless.
+    pub patient: bool,
     /// Whether crashes also fall within a step, between two of its effects. Needs `slow_disk`.
     pub torn_steps: bool,
     /// [`Model::requests`].
@@ -201,6 +211,7 @@ impl Scope {
             network: Network::Bag,
             slow_disk: false,
             idle_steps: true,
+            patient: false,
             torn_steps: false,
             requests: None,
             timeouts: None,

@@ -38,6 +38,15 @@ pub(crate) struct Explore {
     /// Requests are changes of the members instead: the last node joins, becomes a voter, and node 1 is removed
     #[arg(long, conflicts_with = "reads")]
     changes: bool,
+    /// Only the first deadline fires at any time; the others once a leader has crashed
+    #[arg(long)]
+    failover: bool,
+    /// A deadline fires only when no message can arrive and no write end
+    #[arg(long)]
+    patient: bool,
+    /// A write is durable at once, and crashes fall between steps (far fewer states)
+    #[arg(long)]
+    quick_disks: bool,
     /// How messages travel: in order on each link, or in any order (many more states)
     #[arg(long, default_value = "fifo")]
     network: Travel,
@@ -73,8 +82,7 @@ fn times() -> clap::builder::RangedI64ValueParser<u8> {
 
 pub(crate) fn run(args: &Explore) -> Result<ExitCode, Failure> {
     let Core::Raft = args.core;
-    let Explore { nodes, reads, changes, .. } = *args;
-    let world = RaftWorld { nodes, reads, changes, planted: Planted::NONE };
+    let world = world(args);
     let limits = Limits {
         states: args.states,
         depth: args.depth.unwrap_or(u32::MAX),
@@ -87,15 +95,21 @@ pub(crate) fn run(args: &Explore) -> Result<ExitCode, Failure> {
     Ok(code(&report).code())
 }
 
+fn world(args: &Explore) -> RaftWorld {
+    let Explore { nodes, reads, changes, failover, .. } = *args;
+    RaftWorld { nodes, reads, changes, failover, planted: Planted::NONE }
+}
+
 fn scope(args: &Explore) -> Scope {
     Scope {
         network: match args.network {
             Travel::Fifo => Network::Fifo,
             Travel::Any => Network::Bag,
         },
-        slow_disk: true,
+        slow_disk: !args.quick_disks,
         idle_steps: false,
-        torn_steps: true,
+        patient: args.patient,
+        torn_steps: !args.quick_disks,
         requests: Some(args.requests),
         timeouts: Some(args.timeouts),
         crashes: Some(args.crashes),
@@ -108,10 +122,13 @@ fn scope(args: &Explore) -> Scope {
 /// What was explored, what came of it, and how fast.
 fn words(args: &Explore, report: &Report, spent: Duration) -> String {
     let Explore { nodes, requests, timeouts, crashes, losses, duplicates, .. } = args;
+    let failover = if args.failover { "; later timeouts only after a leader's crash" } else { "" };
+    let patient = if args.patient { "; timeouts only when nothing is under way" } else { "" };
+    let disks = if args.quick_disks { "; writes durable at once" } else { "" };
     let rate = report.progress.generated as f64 / spent.as_secs_f64().max(1e-9);
     format!(
         "raft: {nodes} nodes; in one schedule at most {requests} requests, {timeouts} timeouts, \
-         {crashes} crashes, {losses} losses, {duplicates} duplicates\n{report}\n\
+         {crashes} crashes, {losses} losses, {duplicates} duplicates{failover}{patient}{disks}\n{report}\n\
          {:.1} s, {rate:.0} generated/s, {} MiB of tables",
         spent.as_secs_f64(),
         report.progress.memory >> 20,

@@ -54,6 +54,8 @@ pub(crate) struct Rows {
     scope: Scope,
     /// The row after a step.
     next: Vec<u32>,
+    /// In the row that is being expanded a message can arrive or a write end.
+    is_busy: bool,
 }
 
 /// Takes a step and the row after it, or what went wrong in it.
@@ -73,7 +75,7 @@ impl Rows {
         for bound in bounds.into_iter().flatten() {
             assert!(bound <= MOST, "a bound of {bound}, at most {MOST}");
         }
-        Rows { nodes, network: scope.network, scope: *scope, next: Vec::new() }
+        Rows { nodes, network: scope.network, scope: *scope, next: Vec::new(), is_busy: false }
     }
 
     /// The state before anything happened but what the model asks for at once.
@@ -102,6 +104,7 @@ impl Rows {
         row: &[u32],
         visit: &mut impl Visit<M>,
     ) -> ControlFlow<()> {
+        self.is_busy = row[..self.nodes].iter().any(|place| steps.place(*place).is_writing());
         for place in flight_at(self.nodes)..row.len() {
             if self.can_arrive(steps, row, place) {
                 self.travel(steps, row, place, visit)?;
@@ -137,11 +140,16 @@ impl Rows {
         if steps.place(row[to]).is_up() {
             let outcome = steps.take(to, row[to], Act::Hear(envelope));
             let idle = steps.outcome(outcome).idle;
-            if !idle || self.scope.idle_steps {
+            // Left in flight, it would hold up those behind it for ever.
+            let is_behind = |next: &u32| link(steps, *next) == link(steps, envelope);
+            let blocks = self.network == Network::Fifo && row.get(place + 1).is_some_and(is_behind);
+            if !idle || blocks || self.scope.idle_steps {
+                self.is_busy = true;
                 let hit = Hit { at: to, outcome, heard: Some(place), cost: 0 };
                 self.node(steps, row, hit, visit)?;
             }
         } else if self.network != Network::Set {
+            self.is_busy = true;
             self.copy_without(row, Some(place));
             visit.visit(steps, Move::Lose { envelope, down: true }, Ok(&self.next))?;
         }
@@ -185,7 +193,12 @@ impl Rows {
                 self.node(steps, row, Hit { at, outcome, heard: None, cost }, visit)?;
             }
         }
-        if armed && let Some(cost) = self.price(row, Kind::Timeout, self.scope.timeouts) {
+        let fired = count(row[spent_at(self.nodes)], Kind::Timeout);
+        if armed
+            && !(self.scope.patient && self.is_busy)
+            && steps.model.may_time_out(steps.ghost(row[ghost_at(self.nodes)]), fired)
+            && let Some(cost) = self.price(row, Kind::Timeout, self.scope.timeouts)
+        {
             let outcome = steps.take(at, number, Act::Deadline);
             self.node(steps, row, Hit { at, outcome, heard: None, cost }, visit)?;
         }

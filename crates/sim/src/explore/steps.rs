@@ -103,7 +103,7 @@ struct Watched {
 }
 
 pub(crate) struct Steps<'a, M: Model> {
-    model: &'a M,
+    pub(crate) model: &'a M,
     rules: Rules,
     torn: bool,
     /// A message stays in flight when it has arrived.

@@ -26,6 +26,8 @@ impl Record for Nothing {}
 
 #[derive(Clone, Debug)]
 struct Post {
+    /// Before each letter goes one with number 0, which nobody reads.
+    blanks: bool,
     sent: u64,
     got: Vec<u64>,
     due: Option<Instant>,
@@ -34,27 +36,31 @@ struct Post {
 const DUE: Instant = Instant(7);
 
 impl Protocol for Post {
-    type Config = ();
+    type Config = bool;
     type Message = Letter;
     type Request = ();
     type Record = Nothing;
     type Output = ();
 
     fn recover(
-        _config: (),
+        blanks: bool,
         _now: Now,
         _rng: Prng,
         _records: impl Iterator<Item = (Position, Nothing)>,
     ) -> Post {
-        Post { sent: 0, got: Vec::new(), due: Some(DUE) }
+        Post { blanks, sent: 0, got: Vec::new(), due: Some(DUE) }
     }
 
     fn step(&mut self, now: Now, input: Input<Post>, out: &mut Effects<Post>) {
         match input {
             Input::Request(()) => {
                 self.sent += 1;
+                if self.blanks {
+                    out.send(NodeId(1), Letter::Numbered { number: 0 });
+                }
                 out.send(NodeId(1), Letter::Numbered { number: self.sent });
             }
+            Input::Message { message: Letter::Numbered { number: 0 }, .. } => {}
             Input::Message { message: Letter::Numbered { number }, .. } => self.got.push(number),
             Input::Deadline => {
                 assert_eq!(now.mono, DUE, "a deadline fires when it is due");
@@ -77,7 +83,9 @@ impl Protocol for Post {
     }
 }
 
-struct Office;
+struct Office {
+    blanks: bool,
+}
 
 impl Model for Office {
     type Core = Post;
@@ -87,7 +95,9 @@ impl Model for Office {
         NodeSet::from_iter([NodeId(0), NodeId(1)])
     }
 
-    fn config(&self, _id: NodeId) {}
+    fn config(&self, _id: NodeId) -> bool {
+        self.blanks
+    }
 
     fn ghost(&self) {}
 
@@ -107,7 +117,7 @@ impl Model for Office {
 }
 
 fn send_two(scope: Scope) -> Report {
-    all(&Office, &Scope { requests: Some(2), timeouts: Some(0), ..scope })
+    all(&Office { blanks: false }, &Scope { requests: Some(2), timeouts: Some(0), ..scope })
 }
 
 fn story(report: &Report) -> String {
@@ -125,6 +135,13 @@ fn links_that_keep_their_order_do() {
     assert!(matches!(report.end, End::Exhausted), "{report}");
     // Sent and received: (0,0) (1,0) (1,1) (2,0) (2,1) (2,2).
     assert_eq!((report.progress.unique, report.marks[0].depth), (6, Some(4)), "{report}");
+}
+
+#[test]
+fn a_message_that_changes_nothing_holds_up_no_link() {
+    let scope = Scope { idle_steps: false, requests: Some(2), timeouts: Some(0), ..fifo() };
+    let report = all(&Office { blanks: true }, &scope);
+    assert_eq!(report.marks[0].depth, Some(6), "{report}");
 }
 
 #[test]
@@ -147,7 +164,8 @@ fn losses_and_duplicates_break_what_rests_on_order_alone() {
 #[test]
 fn a_deadline_fires_when_it_may() {
     let scope = Scope { requests: Some(0), ..Scope::calm() };
-    let states = |timeouts| all(&Office, &Scope { timeouts, ..scope }).progress.unique;
+    let states =
+        |timeouts| all(&Office { blanks: false }, &Scope { timeouts, ..scope }).progress.unique;
     assert_eq!((states(Some(0)), states(None)), (1, 4));
     // How often it may still fire is part of the state.
     assert_eq!((states(Some(1)), states(Some(2))), (3, 4));

@@ -17,6 +17,8 @@ pub struct RaftWorld {
     /// Whether leaders are asked to change the members instead, from three to four to three: the last node joins as
     /// a learner, becomes a voter, and node 1 is removed.
     pub changes: bool,
+    /// Whether all deadlines but the first are kept until the newest leader has crashed.
+    pub failover: bool,
     /// A named bug, for tests.
     pub planted: Planted,
 }
@@ -32,6 +34,8 @@ pub struct Told {
     applied: BTreeMap<NodeId, u64>,
     /// What was committed when a read that waits was asked.
     reads: BTreeMap<u64, usize>,
+    /// Whether the newest leader has crashed; noted for [`RaftWorld::failover`] only.
+    orphaned: bool,
 }
 
 /// A committed entry.
@@ -162,6 +166,10 @@ impl Model for RaftWorld {
         requests
     }
 
+    fn may_time_out(&self, told: &Told, fired: u32) -> bool {
+        !self.failover || fired == 0 || told.orphaned
+    }
+
     fn watch(&self, told: &mut Told, node: NodeId, seen: &Seen<'_, Raft>) -> Result<(), String> {
         match seen {
             Seen::Asked(Request::Read { context }) => {
@@ -172,6 +180,7 @@ impl Model for RaftWorld {
             Seen::Output(output, core) => told.hear(node, output, core),
             Seen::Crashed => {
                 told.applied.remove(&node);
+                told.orphaned |= self.failover && told.leaders.values().next_back() == Some(&node);
                 Ok(())
             }
             Seen::Restarted(core) => {

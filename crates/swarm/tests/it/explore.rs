@@ -20,7 +20,7 @@ fn scope([requests, timeouts, crashes, losses]: [u8; 4]) -> Scope {
 }
 
 fn run(scope: &Scope, planted: Planted, reads: bool, states: u64) -> Report {
-    let world = RaftWorld { nodes: 3, reads, changes: false, planted };
+    let world = RaftWorld { nodes: 3, reads, changes: false, failover: false, planted };
     explore_raft(&world, scope, &Limits::states(states), &mut |_| false)
 }
 
@@ -50,14 +50,31 @@ fn two_terms_a_crash_and_a_loss_are_safe_as_far_as_a_short_search_goes() {
     assert!(report.to_string().starts_with("bounded"), "{report}");
 }
 
-/// From three members to four to three. The whole is a matter of hours (docs/explorer.md); this much is for each run.
+/// From three members to four to three: whole without a crash. With one it is a matter of minutes (docs/explorer.md).
 #[test]
 fn members_that_change_are_safe_as_far_as_a_short_search_goes() {
-    let world = RaftWorld { nodes: 4, reads: false, changes: true, planted: Planted::NONE };
-    let scope = Scope { slow_disk: false, torn_steps: false, ..scope([3, 2, 1, 0]) };
-    let report = explore_raft(&world, &scope, &Limits::states(200_000), &mut |_| false);
-    assert!(!matches!(report.end, End::Violated(_)), "{report}");
-    println!("{report}");
+    let planted = Planted::NONE;
+    let world = RaftWorld { nodes: 4, reads: false, changes: true, failover: false, planted };
+    let quick = |bounds| Scope { slow_disk: false, torn_steps: false, ..scope(bounds) };
+    let explore =
+        |bounds| explore_raft(&world, &quick(bounds), &Limits::states(200_000), &mut |_| false);
+    let whole = explore([3, 1, 0, 0]);
+    assert!(
+        matches!(whole.end, End::Exhausted) && reached(&whole, "a leader is removed"),
+        "{whole}"
+    );
+    let part = explore([3, 2, 1, 0]);
+    assert!(!matches!(part.end, End::Violated(_)), "{part}");
+}
+
+#[test]
+fn a_crashed_leader_is_replaced_safely_in_every_schedule_with_long_timeouts() {
+    let planted = Planted::NONE;
+    let world = RaftWorld { nodes: 3, reads: false, changes: false, failover: true, planted };
+    let scope = Scope { patient: true, slow_disk: false, torn_steps: false, ..scope([1, 3, 1, 0]) };
+    let report = explore_raft(&world, &scope, &Limits::states(u64::MAX), &mut |_| false);
+    assert!(matches!(report.end, End::Exhausted), "{report}");
+    assert!(reached(&report, "a command is committed after its leader was replaced"), "{report}");
 }
 
 /// What the checks say of a planted bug.
