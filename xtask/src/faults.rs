@@ -1,8 +1,8 @@
 //! `cargo xtask faults [SECONDS]`: what the real binary does when its leader is killed, paused, on a slow disk or on a
 //! full one, under load; each history is judged linearizable or the command fails.
 //!
-//! Writes docs/measurements/<date>-faults.md, and below target/faults a page per fault with the answers over time.
-//! `ATOLL` names a binary; without it a release build is made.
+//! Writes docs/measurements/<date>-faults.md, and in a folder of the same name a page per fault with the answers over
+//! time. `ATOLL` names a binary; without it a release build is made.
 
 use crate::measure::{binary, tell};
 use crate::{Context, Outcome};
@@ -46,14 +46,15 @@ pub(crate) fn run(context: &Context) -> Outcome {
     let binary = binary(&root)?;
     let date = tell(Command::new("date").args(["-u", "+%Y-%m-%d"]))?;
     let name = format!("{date}-faults");
-    let pages = root.join("target/faults");
+    let pages = root.join("docs/measurements").join(&name);
     fs::create_dir_all(&pages).map_err(|e| format!("{}: {e}", pages.display()))?;
     let commit =
         tell(Command::new("git").args(["rev-parse", "--short", "HEAD"]).current_dir(&root))?;
     let mut page = format!(
         "# Faults on the real binary, {date} at {commit}\n\n\
          `cargo xtask faults {seconds}`: three nodes as processes, 6 clients with one command each on 3 keys (half \
-         GET, half SET), for {seconds} s per fault. A gap is more than 100 ms between two answers to any client.\n\n\
+         GET, half SET), for {seconds} s per fault. A gap is more than 100 ms between two answers to any client. \
+         Each name leads to a plot of the answers over time.\n\n\
          | fault | {} | verdict |\n|{}\n",
         FIGURES.join(" | "),
         " --- |".repeat(FIGURES.len() + 2)
@@ -67,7 +68,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
             continue;
         }
         let (row, said) = one(&binary, &pages, fault, seconds)?;
-        let _ = writeln!(page, "| `{fault}` | {row} |");
+        let _ = writeln!(page, "| [`{fault}`]({name}/{fault}.html) | {row} |");
         let _ = writeln!(told, "- `{fault}`: {what}.{said}");
     }
     let target = root.join("docs/measurements").join(format!("{name}.md"));

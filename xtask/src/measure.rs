@@ -1,6 +1,6 @@
 //! `cargo xtask measure [KILLS | budget | groups]`: figures of the release binary on this machine, as processes.
 //!
-//! Writes docs/measurements/<date>.md; `budget` and `groups` print instead.
+//! Writes docs/measurements/<date>.md; `budget` writes its table in docs/performance.md, `groups` prints.
 //! `ATOLL` names a binary; without it a release build is made. Figures of
 //! one machine in one hour: compare only what was measured in the same run.
 
@@ -28,7 +28,7 @@ const GOAL: Duration = Duration::from_millis(1200);
 pub(crate) fn run(context: &Context) -> Outcome {
     let kills = match context.arguments.as_slice() {
         [] => KILLS,
-        [word] if word == "budget" => return budget(&context.root, &[]),
+        [word] if word == "budget" => return write_budget(&context.root),
         [word] if word == "groups" => return groups::run(&context.root),
         [count] => count.parse().map_err(|_| format!("expected a number of kills: `{count}`"))?,
         [_, extra, ..] => return Err(format!("unexpected `{extra}`")),
@@ -52,13 +52,35 @@ pub(crate) fn run(context: &Context) -> Outcome {
     Ok(())
 }
 
-/// Where a request's time goes: `bench/budget`, built and run; docs/performance.md keeps what it prints.
-fn budget(root: &Path, words: &[&str]) -> Outcome {
+/// What `bench/budget` prints, built and run.
+fn budget(root: &Path, words: &[&str]) -> Result<String, String> {
     let mut cargo = Command::new("cargo");
     cargo.args(["run", "--quiet", "--release", "-p", "budget", "--manifest-path"]);
-    let status = cargo.arg(root.join("bench/Cargo.toml")).arg("--").args(words).status();
-    let status = status.map_err(|e| format!("cargo: {e}"))?;
-    if status.success() { Ok(()) } else { Err(format!("the budget ended with {status}")) }
+    tell(cargo.arg(root.join("bench/Cargo.toml")).arg("--").args(words))
+}
+
+/// Where a request's time goes: written between the two marks of docs/performance.md.
+fn write_budget(root: &Path) -> Outcome {
+    const MARKS: [&str; 2] = ["<!-- budget -->", "<!-- /budget -->"];
+    let path = root.join("docs/performance.md");
+    let failed = |e| format!("{}: {e}", path.display());
+    let page = fs::read_to_string(&path).map_err(failed)?;
+    let parts = page.split_once(MARKS[0]).zip(page.split_once(MARKS[1]));
+    let ((before, _), (_, after)) = parts.ok_or(format!("{}: no {MARKS:?}", path.display()))?;
+    let table = budget(root, &[])?;
+    let date = tell(Command::new("date").args(["-u", "+%Y-%m-%d"]))?;
+    let commit = tell(Command::new("git").args(["describe", "--always"]).current_dir(root))?;
+    let ([begin, end], processor) = (MARKS, first("/proc/cpuinfo", "model name"));
+    let budget = format!("{begin}\n\n{table}\n\n{date}, {commit}, {processor}.\n\n{end}");
+    println!("{budget}");
+    fs::write(&path, format!("{before}{budget}{after}")).map_err(failed)
+}
+
+/// The value in the first line of a file of /proc that begins with `name`.
+fn first(path: &str, name: &str) -> String {
+    let text = fs::read_to_string(path).unwrap_or_default();
+    let line = text.lines().find(|line| line.starts_with(name)).unwrap_or("unknown");
+    line.split_once(':').map_or(line, |(_, value)| value).trim().to_owned()
 }
 
 /// Removed at the end, also after a failure.
@@ -101,11 +123,6 @@ pub(crate) fn head(root: &Path, binary: &Path, folder: &Path, command: &str) -> 
     let changed = dirty.lines().count();
     let changed =
         if changed == 0 { String::new() } else { format!(", {changed} files changed since") };
-    let first = |path: &str, name: &str| {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        let line = text.lines().find(|line| line.starts_with(name)).unwrap_or("unknown");
-        line.split_once(':').map_or(line, |(_, value)| value).trim().to_owned()
-    };
     let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
     let disk = or(tell(Command::new("findmnt").args(["-no", "FSTYPE,SOURCE", "-T"]).arg(folder)));
     let version = or(tell(Command::new(binary).arg("--version")));

@@ -1,8 +1,9 @@
 //! `cargo xtask bench-peers`: ours beside its peers and beside the bare lower bound, on this machine.
 //!
-//! Systems take turns inside each repeat, since ratios of one run mean something and absolute figures of a shared
-//! machine do not: `--reps N` (5), `--secs S` for each window (1.2), `--systems A,B` of [`system::NAMES`], `--rows
-//! WORD` for the rows that contain it. Prints Markdown; `ATOLL` names a binary, else a release build is made.
+//! The two figures of a ratio are taken one right after the other, each first in turn, since the speed of a shared
+//! machine changes twofold within a minute: `--reps N` (5), `--secs S` for each window (1.2), `--systems A,B` of
+//! [`system::NAMES`], `--rows WORD` for the rows that contain it. Prints Markdown; `ATOLL` names a binary, else a
+//! release build is made.
 //! `--install` runs `bench/install.sh` for the peers first.
 //! Data goes below `DATA` (/var/tmp): it must be on the disk to be measured.
 
@@ -16,8 +17,8 @@ mod tools;
 use crate::measure::{Folder, head, tell};
 use crate::{Context, Outcome};
 use load::{Load, Sample};
-use rows::Figures;
-use std::path::PathBuf;
+use rows::{Figures, Pair};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Set in the process that runs apart from the scheduler's group of its caller.
@@ -57,18 +58,16 @@ pub(crate) fn run(context: &Context) -> Outcome {
     let head = head(&root, &tools.atoll, &folder.0, command.trim());
     let mut figures = Figures::default();
     for rep in 0..options.reps {
-        figures.limits.push(limits::measure(&folder.0)?);
-        for name in &options.systems {
-            eprintln!("repeat {} of {}: {name}", rep + 1, options.reps);
-            match one(name, &tools, &folder.0, &options) {
-                Ok(samples) => {
-                    samples.into_iter().for_each(|(load, sample)| figures.add(name, load, sample));
-                }
+        figures.logs.push(limits::log_and_bare(&folder.0)?);
+        for pair in rows::pairs().into_iter().filter(|pair| options.has(*pair)) {
+            eprintln!("repeat {} of {}: {} beside {}", rep + 1, options.reps, pair.0, pair.1);
+            let data = Folder(folder.0.join("systems"));
+            match side_by_side(pair, rep % 2 == 0, (&tools, &data.0), &options) {
+                Ok(all) => all.into_iter().for_each(|(load, both)| figures.add(pair, load, both)),
                 // The others' figures stand: an hour of a quiet machine is dear.
                 Err(reason) => {
-                    eprintln!("{name}: {reason}");
-                    let _ = std::fs::remove_dir_all(folder.0.join(name));
-                    figures.failed.push((name, reason));
+                    eprintln!("{reason}");
+                    figures.failed.push((pair, reason));
                 }
             }
         }
@@ -77,35 +76,48 @@ pub(crate) fn run(context: &Context) -> Outcome {
     Ok(())
 }
 
-/// Starts, measures and stops one system.
-fn one(
-    name: &'static str,
-    tools: &tools::Tools,
-    folder: &std::path::Path,
+/// Starts two systems, puts each load on one and then on the other, and stops them.
+fn side_by_side(
+    pair @ (ours, theirs): Pair,
+    ours_first: bool,
+    (tools, folder): (&tools::Tools, &Path),
     options: &Options,
-) -> Result<Vec<(Load, Sample)>, String> {
-    let loads = load::loads(name).into_iter();
-    let loads: Vec<Load> = loads.filter(|load| options.wants(*load)).collect();
-    let mut samples = Vec::new();
+) -> Result<Vec<(Load, [Sample; 2])>, String> {
+    let loads: Vec<Load> = rows::loads(pair).filter(|load| options.wants(*load)).collect();
     if loads.is_empty() {
-        return Ok(samples);
+        return Ok(Vec::new());
     }
-    let system = system::start(name, tools, folder)?;
-    load::fill(tools, &system)?;
-    for load in loads {
-        samples.push((load, load::run(tools, &system, load, options.secs)?));
-    }
-    drop(system);
-    let folder = folder.join(name);
-    std::fs::remove_dir_all(&folder).map_err(|e| format!("{}: {e}", folder.display()))?;
-    Ok(samples)
+    let start = |name| {
+        let system = system::start(name, tools, folder)?;
+        load::fill(tools, &system, &loads).map(|()| system)
+    };
+    let ours = start(ours)?;
+    let peer = system::NAMES.contains(&theirs).then(|| start(theirs)).transpose()?;
+    let pids = [&ours].into_iter().chain(&peer).flat_map(|it| it.pids.clone()).collect::<Vec<_>>();
+    let measure = |load: Load, is_ours: bool| {
+        load::let_settle(&pids);
+        match &peer {
+            _ if is_ours => load::run(tools, &ours, load, options.secs),
+            Some(peer) => load::run(tools, peer, load, options.secs),
+            None if theirs == rows::LIMITS => limits::measure(folder),
+            None => load::run(tools, &ours, load.at_the_leader(), options.secs),
+        }
+    };
+    let both = |load: Load| {
+        let (first, second) = (measure(load, ours_first)?, measure(load, !ours_first)?);
+        Ok((load, if ours_first { [first, second] } else { [second, first] }))
+    };
+    loads.iter().copied().map(both).collect()
 }
 
 impl Options {
-    /// Loads that fill what others read are wanted with them.
     fn wants(&self, load: Load) -> bool {
-        let named = |load: Load| load.to_string().to_lowercase().contains(&self.rows);
-        named(load) || (load == Load::Bench("set", 16) && named(Load::Bench("get", 16)))
+        load.to_string().to_lowercase().contains(&self.rows)
+    }
+
+    fn has(&self, (ours, theirs): Pair) -> bool {
+        let has = |name| self.systems.contains(name) || !system::NAMES.contains(name);
+        has(&ours) && has(&theirs)
     }
 }
 

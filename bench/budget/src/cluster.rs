@@ -1,7 +1,8 @@
 //! Three nodes, wired by hand, so that each phase of a request can be told from the next.
 
-use crate::Meter;
-use node::{Address, Config, ConnId, Member, Node, Output, Packet, Request, TablesConfig};
+use crate::kernel::Kernel;
+use crate::meter::{Metered, Phase, during};
+use node::{Address, Config, ConnId, Member, Output, Packet, Request, TablesConfig};
 use protocol::{Action, Host};
 use std::collections::{BTreeMap, VecDeque};
 use stdx::{Duration, Instant, NodeId, Now, Planted, Prng, WallClock};
@@ -10,32 +11,11 @@ use wire::Batch;
 use wire::frame::FrameReader;
 use wire::resp::{Limits, Parser};
 
-/// Where time goes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Phase {
-    Parse,
-    Propose,
-    Send,
-    Log,
-    Receive,
-    Follow,
-    Apply,
-}
-
-pub(crate) const PHASES: [&str; 7] = [
-    "parse (RESP)",
-    "route, propose, append (leader's first turn)",
-    "send (frames to both followers, and their answers)",
-    "log (batch, checksum; three nodes, no disk)",
-    "receive (frames of all nodes)",
-    "follow (turns of both followers: append, acknowledge, apply)",
-    "commit, apply, reply (leader's other turns)",
-];
-
+const INPUTS: usize = 1 << 12;
 const LEADER: usize = 0;
 const KEYS: u64 = 100_000;
 
-/// Files that forget: nothing is read back, and what a kernel does with bytes is not counted here.
+/// Files that forget: nothing is read back, and what a kernel does with bytes is for [`Kernel`] to do.
 #[derive(Clone, Default)]
 struct Files(BTreeMap<String, u64>);
 
@@ -72,9 +52,9 @@ impl Disk for Files {
 }
 
 struct Member3 {
-    host: Host<Node>,
+    host: Host<Metered>,
     log: Log<Files>,
-    actions: VecDeque<Action<Node>>,
+    actions: VecDeque<Action<Metered>>,
     /// Frames to each of the others.
     outbox: [Vec<u8>; 3],
     /// Frames from each of the others.
@@ -89,12 +69,14 @@ pub(crate) struct Cluster {
     answered: u64,
     rng: Prng,
     text: Vec<u8>,
+    /// Without one, bytes travel and become durable for nothing.
+    pub(crate) kernel: Option<Kernel>,
 }
 
 fn config(node: u64) -> Config {
     let member = |n: u64| Member { node: NodeId(n), address: Address::default() };
     // The first asks for votes long before the others would.
-    let wait = Duration::from_millis(if node == 1 { 300 } else { 3_000_000 });
+    let wait = Duration::from_millis(if node == 1 { 300 } else { 3_000 });
     Config {
         cluster: "budget".into(),
         node: NodeId(node),
@@ -111,7 +93,7 @@ fn config(node: u64) -> Config {
         detector: node::Detector::default(),
         replace_after: None,
         rebalance: false,
-        snapshot_bytes: 64 << 20,
+        snapshot_bytes: 128 << 20,
         transfer_rate: 0,
         chunk_bytes: 256 << 10,
         misses: (0, 1),
@@ -133,27 +115,28 @@ impl Cluster {
             let opened = opened.expect("an empty disk");
             let (actions, outbox, writes) = Default::default();
             let frames = [(); 3].map(|()| FrameReader::new(64 << 20));
-            Member3 { host: opened.host, log: opened.log, actions, outbox, frames, writes }
+            let (durable, core) = (opened.host.durable(), Metered::new(opened.host.into_core()));
+            let host = Host::new(NodeId(n), core, durable, INPUTS, Planted::NONE);
+            Member3 { host, log: opened.log, actions, outbox, frames, writes }
         };
         let nodes = (1..=3).map(start).collect();
         let parsers = (0..connections).map(|_| Parser::new(Limits::default())).collect();
         let (answered, rng, text) = (0, Prng::new(7), Vec::new());
-        let mut cluster = Cluster { nodes, parsers, now: 1, answered, rng, text };
+        let mut cluster = Cluster { nodes, parsers, now: 1, answered, rng, text, kernel: None };
         for conn in 1..=connections {
             let open = Request::Open { conn: ConnId(conn), address: String::new() };
             cluster.nodes[LEADER].host.request(open).expect("room");
         }
-        let mut meter = Meter::new();
         // Until the election is over.
         for _ in 0..2000 {
             cluster.now += 1_000_000;
-            cluster.pass(&mut meter);
+            cluster.pass();
         }
         cluster
     }
 
     /// Every connection asks for `pipeline` commands; ends when all are answered.
-    pub(crate) fn round(&mut self, meter: &mut Meter, set: bool, pipeline: u64, _round: u64) {
+    pub(crate) fn round(&mut self, set: bool, pipeline: u64) {
         let expected = self.answered + self.parsers.len() as u64 * pipeline;
         let value = [b'x'; 256];
         self.now += 500_000;
@@ -172,28 +155,30 @@ impl Cluster {
                 }
                 self.text.extend_from_slice(b"\r\n");
             }
-            meter.start();
-            let mut commands = Vec::new();
-            self.parsers[conn].parse(&self.text, &mut commands).expect("well formed");
-            let request = Request::Commands { conn: ConnId(conn as u64 + 1), commands };
-            self.nodes[LEADER].host.request(request).expect("room");
-            meter.took(Phase::Parse);
+            if let Some(kernel) = &mut self.kernel {
+                kernel.carry(&self.text, Phase::Other, Phase::Parse);
+            }
+            during(Phase::Parse, || {
+                let mut commands = Vec::new();
+                self.parsers[conn].parse(&self.text, &mut commands).expect("well formed");
+                let request = Request::Commands { conn: ConnId(conn as u64 + 1), commands };
+                self.nodes[LEADER].host.request(request).expect("room");
+            });
         }
-        self.turn(meter, LEADER, Phase::Propose);
+        self.turn(LEADER);
         for _ in 0..100 {
             if self.answered >= expected {
                 break;
             }
-            self.pass(meter);
+            self.pass();
         }
         assert_eq!(self.answered, expected, "everything asked is answered");
         // What is left of the round: followers hear what is committed.
-        self.pass(meter);
+        self.pass();
     }
 
     /// One command of the first connection, until it is answered.
     pub(crate) fn command(&mut self, words: &[&str]) {
-        let mut meter = Meter::new();
         let expected = self.answered + 1;
         let commands = vec![words.iter().map(|word| word.as_bytes()).collect()];
         let request = Request::Commands { conn: ConnId(1), commands };
@@ -203,105 +188,100 @@ impl Cluster {
                 return;
             }
             self.now += 100_000;
-            self.pass(&mut meter);
+            self.pass();
         }
         panic!("no answer to {words:?}");
     }
 
     /// Time passes, and nobody asks for anything.
     pub(crate) fn idle(&mut self, millis: u64) {
-        let mut meter = Meter::new();
         for _ in 0..millis {
             self.now += 1_000_000;
-            self.pass(&mut meter);
+            self.pass();
         }
     }
 
     /// How many replicas have a deadline.
     pub(crate) fn awake(&self) -> usize {
-        let groups = self.nodes.iter().flat_map(|node| node.host.core().groups());
+        let groups = self.nodes.iter().flat_map(|node| node.host.core().0.groups());
         groups.filter(|(_, group)| !group.raft.is_quiet()).count()
     }
 
     /// Frames travel, disks write, everybody turns.
-    fn pass(&mut self, meter: &mut Meter) {
+    fn pass(&mut self) {
         for n in 0..self.nodes.len() {
-            self.write(meter, n);
-            self.hear(meter, n);
+            self.write(n);
+            self.hear(n);
         }
-        self.turn(meter, LEADER, Phase::Apply);
-        for n in 1..self.nodes.len() {
-            self.turn(meter, n, Phase::Follow);
-        }
+        (0..self.nodes.len()).for_each(|n| self.turn(n));
     }
 
-    fn write(&mut self, meter: &mut Meter, n: usize) {
-        let phase = if n == LEADER { Phase::Apply } else { Phase::Follow };
-        meter.start();
+    fn write(&mut self, n: usize) {
         let node = &mut self.nodes[n];
         for batch in core::mem::take(&mut node.writes) {
-            node.log.append(&batch).expect("a good disk");
-            let durable = node.log.sync().expect("a good disk");
-            meter.took(Phase::Log);
-            node.host.synced(durable, &mut node.actions);
-            node.host.reuse(batch);
-            meter.took(phase);
+            if let Some(kernel) = &mut self.kernel {
+                kernel.sync(batch.bytes_len());
+            }
+            during(Phase::Append, || {
+                node.log.append(&batch).expect("a good disk");
+                let durable = node.log.sync().expect("a good disk");
+                node.host.reuse(batch);
+                node.host.synced(durable, &mut node.actions);
+            });
         }
-        self.carry_out(meter, n);
+        self.carry_out(n);
     }
 
-    fn hear(&mut self, meter: &mut Meter, n: usize) {
+    fn hear(&mut self, n: usize) {
         for from in (0..self.nodes.len()).filter(|from| *from != n) {
             let mut bytes = core::mem::take(&mut self.nodes[from].outbox[n]);
-            meter.start();
-            let node = &mut self.nodes[n];
-            node.frames[from].feed(&bytes);
-            while let Some(frame) = node.frames[from].next().expect("good frames") {
-                let packet = wire::decode_all::<Packet>(frame.body).expect("good packets");
-                node.host.receive(NodeId(from as u64 + 1), packet);
+            if let Some(kernel) = &mut self.kernel {
+                kernel.carry(&bytes, Phase::Send, Phase::Receive);
             }
-            meter.took(Phase::Receive);
+            let node = &mut self.nodes[n];
+            during(Phase::Receive, || {
+                node.frames[from].feed(&bytes);
+                while let Some(frame) = node.frames[from].next().expect("good frames") {
+                    let packet = wire::decode_all::<Packet>(frame.body).expect("good packets");
+                    node.host.receive(NodeId(from as u64 + 1), packet);
+                }
+            });
             bytes.clear();
             self.nodes[from].outbox[n] = bytes;
         }
     }
 
-    fn turn(&mut self, meter: &mut Meter, n: usize, phase: Phase) {
+    fn turn(&mut self, n: usize) {
         let wall = WallClock(1_000_000 + self.now / 1000);
         let now = Now { mono: Instant(self.now), wall, ..Now::default() };
-        meter.start();
         let node = &mut self.nodes[n];
-        let due = node.host.deadline().is_some_and(|at| at <= now.mono);
-        while node.host.ready() || due {
-            node.host.turn(&mut || now, &mut node.actions);
-            if !node.host.ready() {
-                break;
-            }
+        let mut due = node.host.deadline().is_some_and(|at| at <= now.mono);
+        while core::mem::take(&mut due) || node.host.ready() {
+            // Beside the steps, which say their own phase, a turn encodes records.
+            during(Phase::Append, || node.host.turn(&mut || now, &mut node.actions));
         }
-        meter.took(phase);
-        self.carry_out(meter, n);
+        self.carry_out(n);
     }
 
-    fn carry_out(&mut self, meter: &mut Meter, n: usize) {
+    fn carry_out(&mut self, n: usize) {
         let node = &mut self.nodes[n];
-        let mut release = None;
         while let Some(action) = node.actions.pop_front() {
             match action {
                 Action::Send { to, message } => {
                     let outbox = &mut node.outbox[to.0 as usize - 1];
-                    meter.start();
-                    wire::frame::put(1, |body| wire::Wire::encode(&message, body), outbox);
-                    drop(message);
-                    meter.took(Phase::Send);
+                    let encode = move |body: &mut Vec<u8>| wire::Wire::encode(&message, body);
+                    during(Phase::Send, || wire::frame::put(1, encode, outbox));
                 }
-                Action::Output(Output::Reply { answered, .. }) => self.answered += answered as u64,
+                Action::Output(Output::Reply { answered, bytes, .. }) => {
+                    self.answered += answered as u64;
+                    if let Some(kernel) = &mut self.kernel {
+                        kernel.carry(&bytes, Phase::Reply, Phase::Other);
+                    }
+                }
                 Action::Output(_) => {}
                 Action::Write(batch) => node.writes.push(batch),
-                Action::Release(before) => release = Some(before),
+                Action::Release(before) => node.log.release(before),
             }
-        }
-        if let Some(before) = release {
-            node.log.release(before);
         }
     }
 }

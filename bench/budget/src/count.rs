@@ -15,9 +15,9 @@ fn note(bytes: usize) {
     BYTES.fetch_add(bytes as u64, Relaxed);
 }
 
-/// Calls and bytes since the process started.
-pub(crate) fn so_far() -> (u64, u64) {
-    (CALLS.load(Relaxed), BYTES.load(Relaxed))
+/// Allocations since the process started.
+pub(crate) fn calls() -> u64 {
+    CALLS.load(Relaxed)
 }
 
 /// Bytes that were asked for and not given back.

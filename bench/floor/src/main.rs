@@ -2,6 +2,9 @@
 //! that sync as well, the reply at a quorum. No elections, terms, snapshots or read checks.
 //!
 //! `floor follower PORT FILE` twice, then `floor leader PORT FILE FOLLOWER_PORT...`; `NOSYNC=1` leaves the syncs out.
+//! `floor canned PORT` is less still.
+mod canned;
+
 use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -141,6 +144,9 @@ fn main() {
         return follower(a[2].parse().unwrap(), &a[3]);
     }
     let port: u16 = a[2].parse().unwrap();
+    if a[1] == "canned" {
+        return canned::serve(port);
+    }
     let fs: Vec<u16> = a[4..].iter().map(|x| x.parse().unwrap()).collect();
     let mut w = Wal::new(&a[3]);
     let matched: Arc<Vec<AtomicU64>> =

@@ -21,7 +21,7 @@ const TICKS: f64 = 100.0;
 pub(super) fn run(root: &Path) -> Outcome {
     let root = root.canonicalize().map_err(|e| e.to_string())?;
     let binary = binary(&root)?;
-    super::budget(&root, &["groups"])?;
+    println!("{}", super::budget(&root, &["groups"])?);
     let folder = tell(Command::new("mktemp").args(["-d", "-t", "atoll-groups-XXXXXX"]))?;
     let folder = Folder(PathBuf::from(folder));
     println!("\n{}", head(&root, &binary, &folder.0, "measure groups"));

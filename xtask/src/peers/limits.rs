@@ -3,6 +3,7 @@
 //! F is the median of three processes that each sync 4 KiB in a file of zeros of its own, at the same time; R that of
 //! a round trip of 64 bytes between two threads, wherever the scheduler puts them.
 
+use super::load::Sample;
 use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -17,17 +18,8 @@ const BLOCKS: u64 = 2048;
 const WRITERS: usize = 3;
 const SPAN: Duration = Duration::from_millis(800);
 
-/// Medians in microseconds.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
-    pub(crate) sync: f64,
-    pub(crate) round_trip: f64,
-    /// Not medians: the p99 of a commit of our log, and of a bare sync.
-    pub(crate) log_and_bare: (f64, f64),
-}
-
-/// Measures all; files go to `folder`.
-pub(crate) fn measure(folder: &Path) -> Result<Limits, String> {
+/// Measures both; files go to `folder`.
+pub(crate) fn measure(folder: &Path) -> Result<Sample, String> {
     let program = std::env::current_exe().map_err(|e| e.to_string())?;
     let mut children = Vec::new();
     for number in 0..WRITERS {
@@ -44,8 +36,7 @@ pub(crate) fn measure(folder: &Path) -> Result<Limits, String> {
     }
     let sync = medians.iter().sum::<f64>() / WRITERS as f64;
     let round_trip = round_trip().map_err(|e| format!("loopback: {e}"))?;
-    let log_and_bare = log_and_bare(&folder.join("log")).map_err(|e| format!("the log: {e}"))?;
-    Ok(Limits { sync, round_trip, log_and_bare })
+    Ok(Sample { sync, round_trip, ..Sample::default() })
 }
 
 /// In microseconds.
@@ -80,7 +71,11 @@ pub(crate) fn sync(path: &Path) -> Result<f64, String> {
 }
 
 /// A node's log commits 64 entries of 256 bytes, and a bare file is synced, in turns: the p99 of each.
-fn log_and_bare(folder: &Path) -> Result<(f64, f64), Box<dyn std::error::Error>> {
+pub(crate) fn log_and_bare(folder: &Path) -> Result<(f64, f64), String> {
+    in_turns(&folder.join("log")).map_err(|e| format!("the log: {e}"))
+}
+
+fn in_turns(folder: &Path) -> Result<(f64, f64), Box<dyn std::error::Error>> {
     const COMMITS: usize = 1_000;
     let (mut log, _) = Log::open(server::FileDisk::open(folder)?.direct(), LogConfig::default())?;
     let mut sync = bare(&folder.join("bare"))?;

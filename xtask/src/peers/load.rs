@@ -6,6 +6,7 @@ use crate::measure::tell;
 use std::fmt;
 use std::fs;
 use std::process::Command;
+use std::time::Duration;
 
 /// Before each window of kvload, in seconds.
 const WARM: &str = "0.3";
@@ -39,24 +40,10 @@ impl fmt::Display for Load {
     }
 }
 
-/// What each system is asked, in this order: reads find what writes before them left.
-pub(crate) fn loads(system: &str) -> Vec<Load> {
-    let puts = [1, 16, 64, 256].map(Load::Put).to_vec();
-    let bench = |tests: &[(&'static str, usize)]| -> Vec<Load> {
-        tests.iter().map(|(test, pipeline)| Load::Bench(test, *pipeline)).collect()
-    };
-    let all = bench(&[("set", 16), ("get", 16), ("set", 1), ("get", 1)]);
-    match system {
-        "atoll" => [puts, vec![Load::Away(64), Load::Get(64)], all].concat(),
-        "atoll-lease" => {
-            [vec![Load::Get(64)], bench(&[("set", 16), ("get", 16), ("get", 1)])].concat()
-        }
-        "floor" => [puts, vec![Load::Get(64)], all].concat(),
-        "redis-memory" => bench(&[("set", 16), ("get", 1)]),
-        "redis-cluster" => bench(&[("set", 16), ("get", 16)]),
-        "redis-wait" => puts,
-        "etcd" => [puts, vec![Load::Get(64)]].concat(),
-        _ => vec![Load::Put(64)],
+impl Load {
+    /// The same, not forwarded.
+    pub(crate) fn at_the_leader(self) -> Load {
+        if let Load::Away(clients) = self { Load::Put(clients) } else { self }
     }
 }
 
@@ -70,12 +57,41 @@ pub(crate) struct Sample {
     /// Processor time of all servers, and of the client, for one operation, in microseconds.
     pub(crate) servers: f64,
     pub(crate) client: f64,
+    /// Instead of all those, of [`super::rows::LIMITS`]: F and R in microseconds.
+    pub(crate) sync: f64,
+    pub(crate) round_trip: f64,
 }
 
-/// Puts every key there.
-pub(crate) fn fill(tools: &Tools, system: &System) -> Result<(), String> {
-    let mut command = kvload(tools, system, false);
-    tell(command.args(["--fill", "--clients", "64"])).map(|_| ())
+/// Puts there what these loads will read.
+pub(crate) fn fill(tools: &Tools, system: &System, loads: &[Load]) -> Result<(), String> {
+    if system.name == "canned" {
+        return Ok(());
+    }
+    tell(kvload(tools, system, false).args(["--fill", "--clients", "64"]))?;
+    let is_bench = |load: &&Load| matches!(load, Load::Bench(..));
+    match loads.iter().find(is_bench) {
+        Some(Load::Bench("get", _)) => bench(system, "set", 16, 2.0).map(|_| ()),
+        _ => Ok(()),
+    }
+}
+
+/// Waits, a few seconds at most, until these processes hardly work or write: what a load leaves to do (zeros ahead, a
+/// snapshot, a collection of garbage) must not slow down the other system.
+pub(crate) fn let_settle(pids: &[u32]) {
+    const LOOK: Duration = Duration::from_millis(200);
+    let written = |pid: &u32| {
+        let io = fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
+        io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok())
+    };
+    let work = || (busy(pids), pids.iter().filter_map(written).sum::<u64>());
+    for _ in 0..15 {
+        let before = work();
+        std::thread::sleep(LOOK);
+        let after = work();
+        if after.0 - before.0 < 0.025 && after.1.saturating_sub(before.1) < 1 << 20 {
+            return;
+        }
+    }
 }
 
 fn kvload(tools: &Tools, system: &System, away: bool) -> Command {
@@ -111,7 +127,14 @@ pub(crate) fn run(tools: &Tools, system: &System, load: Load, secs: f64) -> Resu
     let per_second = field("ops/s")?;
     let each = |cores: f64| cores * 1e6 / per_second.max(1.0);
     let (servers, client) = (each(field("srvcpu")?), each(field("clicpu")?));
-    Ok(Sample { per_second, p50: field("p50us")?, p99: field("p99us")?, servers, client })
+    Ok(Sample {
+        per_second,
+        p50: field("p50us")?,
+        p99: field("p99us")?,
+        servers,
+        client,
+        ..Sample::default()
+    })
 }
 
 /// As many requests as take about `secs` seconds on a machine like the baselines'.
@@ -129,12 +152,13 @@ fn bench(system: &System, test: &str, pipeline: usize, secs: f64) -> Result<Samp
     let requests = count(test, pipeline, secs);
     let (host, port) =
         (system.addresses[0].ip().to_string(), system.addresses[0].port().to_string());
-    let before = busy(&system.pids);
+    let before = (busy(&system.pids), seconds("self", CHILDREN));
     let mut command = Command::new("redis-benchmark");
     command.args(["-h", &host, "-p", &port, "-t", test, "-d", "256", "-c", "50", "-r", RANDOM]);
     command.args(["-n", &requests.to_string(), "-P", &pipeline.to_string(), "--csv"]);
     let told = tell(command.args(system.bench))?;
-    let servers = (busy(&system.pids) - before) * 1e6 / requests as f64;
+    let servers = (busy(&system.pids) - before.0) * 1e6 / requests as f64;
+    let client = (seconds("self", CHILDREN) - before.1) * 1e6 / requests as f64;
     // "SET","requests/s","mean","min","p50","p95","p99","max", in milliseconds.
     let quoted = format!("\"{}\"", test.to_uppercase());
     let line = told.lines().find(|line| line.starts_with(&quoted));
@@ -145,17 +169,22 @@ fn bench(system: &System, test: &str, pipeline: usize, secs: f64) -> Result<Samp
         return Err(format!("redis-benchmark on {}: `{told}`", system.name));
     };
     let (p50, p99) = (p50 * 1e3, p99 * 1e3);
-    Ok(Sample { per_second, p50, p99, servers, client: f64::NAN })
+    Ok(Sample { per_second, p50, p99, servers, client, ..Sample::default() })
+}
+
+/// Where in a process' `stat`, after its name, two times begin: its own as a user and in the kernel; its children's.
+const OWN: usize = 11;
+const CHILDREN: usize = 13;
+
+/// Their sum in seconds.
+fn seconds(process: &str, first: usize) -> f64 {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+    let after = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
+    let times = after.split_whitespace().skip(first).take(2);
+    times.filter_map(|time| time.parse::<f64>().ok()).sum::<f64>() / TICKS_PER_SECOND
 }
 
 /// Processor seconds that these processes have used.
 fn busy(pids: &[u32]) -> f64 {
-    let one = |pid: &u32| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        // After the name in parentheses: utime and stime are the 12th and 13th.
-        let after = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
-        let times = after.split_whitespace().skip(11).take(2);
-        times.filter_map(|time| time.parse::<f64>().ok()).sum::<f64>()
-    };
-    pids.iter().map(one).sum::<f64>() / TICKS_PER_SECOND
+    pids.iter().map(|pid| seconds(&pid.to_string(), OWN)).sum()
 }

@@ -1,7 +1,7 @@
 //! The figures as one page of Markdown.
 
 use super::load::Sample;
-use super::rows::{Better, Figures, Ratio, ratios};
+use super::rows::{Better, Figures, LIMITS, Ratio, ratios};
 use super::system::NAMES;
 use std::fmt::Write as _;
 
@@ -34,8 +34,7 @@ fn verdict(better: Better, value: f64, asked: Option<f64>) -> String {
 }
 
 fn ratio(row: &Ratio) -> String {
-    let pairs = row.ours.iter().zip(&row.theirs).map(|(ours, theirs)| ours / theirs);
-    let (middle, least, most) = spread(pairs);
+    let (middle, least, most) = spread(row.quotients.iter().copied());
     let (must, goal) =
         (verdict(row.better, middle, row.must), verdict(row.better, middle, row.goal));
     format!("| {} | **{middle:.2}** ({least:.2}-{most:.2}) | {must} | {goal} |", row.name)
@@ -46,9 +45,8 @@ fn cells(samples: &[Sample]) -> String {
     let (middle, least, most) = of(|s| s.per_second);
     let (p50, p99) = (of(|s| s.p50).0, of(|s| s.p99).0);
     let (servers, client) = (of(|s| s.servers).0, of(|s| s.client).0);
-    let client = if client.is_nan() { "-".to_owned() } else { format!("{client:.1}") };
     format!(
-        "{} ({}-{}) | {} / {} | {servers:.1} | {client}",
+        "{} ({}-{}) | {} / {} | {servers:.1} | {client:.1}",
         rate(middle),
         rate(least),
         rate(most),
@@ -59,19 +57,18 @@ fn cells(samples: &[Sample]) -> String {
 
 /// All of it.
 pub(crate) fn markdown(head: &str, figures: &Figures, reps: usize) -> String {
-    let (sync, _, _) = spread(figures.limits.iter().map(|l| l.sync));
-    let (trip, _, _) = spread(figures.limits.iter().map(|l| l.round_trip));
+    let limits: Vec<Sample> = figures.of(LIMITS).into_values().flatten().collect();
+    let (sync, least, most) = spread(limits.iter().map(|it| it.sync));
+    let (trip, _, _) = spread(limits.iter().map(|it| it.round_trip));
     let mut out = format!(
-        "{head}\nMedians of {reps} repeats, in which the systems took turns. Values of 256 bytes. F (three processes, \
-         each syncing 4 KiB of its own file of zeros) {sync:.0} us, R (loopback round trip) {trip:.0} us; \
-         F + R {:.0} us.\n\n\
-         ## Ratios\n\nMedians of the quotients within a repeat (least and most).\n\n\
-         | what | ratio | must | goal |\n| --- | --- | --- | --- |\n",
-        sync + trip
+        "{head}\nMedians of {reps} repeats. Values of 256 bytes. F (three processes, each syncing 4 KiB of its own \
+         file of zeros) {sync:.0} us ({least:.0}-{most:.0}), R (loopback round trip) {trip:.0} us.\n\n\
+         ## Ratios\n\nMedians (least and most) of the quotients of two figures, one taken right after the other.\n\n\
+         | what | ratio | must | goal |\n| --- | --- | --- | --- |\n"
     );
-    for (name, reason) in &figures.failed {
+    for ((ours, theirs), reason) in &figures.failed {
         let reason = reason.lines().next().unwrap_or("");
-        out = format!("**{name} failed in a repeat: {reason}**\n\n{out}");
+        out = format!("**{ours} beside {theirs} failed in a repeat: {reason}**\n\n{out}");
     }
     for row in ratios(figures) {
         writeln!(out, "{}", ratio(&row)).expect("a string");
@@ -82,8 +79,8 @@ pub(crate) fn markdown(head: &str, figures: &Figures, reps: usize) -> String {
          | system | load | per second | p50 / p99 | servers | client |\n| --- | --- | --- | --- | --- | --- |\n",
     );
     for name in NAMES {
-        for (load, samples) in figures.all(name) {
-            writeln!(out, "| {name} | {load} | {} |", cells(samples)).expect("a string");
+        for (load, samples) in figures.of(name) {
+            writeln!(out, "| {name} | {load} | {} |", cells(&samples)).expect("a string");
         }
     }
     out

@@ -1,32 +1,42 @@
 //! What is compared with what, and what was asked of it (issue 4, "Fast"; its "must" column is that of
 //! shared/reference/baselines.md section 6).
 
-use super::limits::Limits;
-use super::load::{Load, Sample};
+use super::load::Load::{self, Away, Bench, Get, Put};
+use super::load::Sample;
 use std::collections::BTreeMap;
+
+/// Ours, and what it is measured beside: a system, [`LIMITS`] or [`ITSELF`].
+pub(crate) type Pair = (&'static str, &'static str);
+
+/// F + R.
+pub(crate) const LIMITS: &str = "limits";
+/// The same system, asked at its leader.
+const ITSELF: &str = "itself";
 
 /// Everything measured, in the order of repeats.
 #[derive(Default)]
 pub(crate) struct Figures {
-    pub(crate) limits: Vec<Limits>,
-    /// Systems that did not come through a repeat, and why: their rows have fewer pairs, or are left out.
-    pub(crate) failed: Vec<(&'static str, String)>,
-    samples: BTreeMap<(&'static str, Load), Vec<Sample>>,
+    /// The p99 of a commit of our log, and of a bare sync.
+    pub(crate) logs: Vec<(f64, f64)>,
+    /// Pairs that did not come through a repeat, and why: their rows have fewer quotients, or are left out.
+    pub(crate) failed: Vec<(Pair, String)>,
+    samples: BTreeMap<(Pair, Load), Vec<[Sample; 2]>>,
 }
 
 impl Figures {
-    pub(crate) fn add(&mut self, system: &'static str, load: Load, sample: Sample) {
-        self.samples.entry((system, load)).or_default().push(sample);
+    pub(crate) fn add(&mut self, pair: Pair, load: Load, both: [Sample; 2]) {
+        self.samples.entry((pair, load)).or_default().push(both);
     }
 
-    pub(crate) fn of(&self, system: &'static str, load: Load) -> Option<&[Sample]> {
-        self.samples.get(&(system, load)).map(Vec::as_slice)
-    }
-
-    /// All loads of a system.
-    pub(crate) fn all(&self, system: &'static str) -> impl Iterator<Item = (Load, &[Sample])> {
-        let of = self.samples.iter().filter(move |((name, _), _)| *name == system);
-        of.map(|((_, load), samples)| (*load, samples.as_slice()))
+    /// All that a system has shown, beside whichever.
+    pub(crate) fn of(&self, system: &str) -> BTreeMap<Load, Vec<Sample>> {
+        let mut found: BTreeMap<Load, Vec<Sample>> = BTreeMap::new();
+        for (((ours, theirs), load), all) in &self.samples {
+            if let Some(side) = [*ours, *theirs].iter().position(|name| *name == system) {
+                found.entry(*load).or_default().extend(all.iter().map(|both| both[side]));
+            }
+        }
+        found
     }
 }
 
@@ -37,177 +47,151 @@ pub(crate) enum Better {
     Less,
 }
 
-/// A quotient of two figures of the same repeat.
+/// Which figure is compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Figure {
+    Throughput,
+    P50,
+    P99,
+    Processor,
+}
+
+/// The quotients of two figures that were taken together, repeat by repeat.
 pub(crate) struct Ratio {
     pub(crate) name: String,
     pub(crate) better: Better,
-    /// Of ours and theirs, repeat by repeat.
-    pub(crate) ours: Vec<f64>,
-    pub(crate) theirs: Vec<f64>,
+    pub(crate) quotients: Vec<f64>,
     pub(crate) must: Option<f64>,
     pub(crate) goal: Option<f64>,
 }
 
-/// System and load of ours, of the peer, how both are called, what is asked.
-type Asked = (&'static str, Load, &'static str, Load, &'static str, Option<f64>, Option<f64>);
+/// What is compared, then the must and the goal.
+type Row = (Pair, Load, Figure, f64, f64);
 
-const fn put(
-    peer: &'static str,
-    clients: usize,
-    name: &'static str,
-    must: f64,
-    goal: f64,
-) -> Asked {
-    ("atoll", Load::Put(clients), peer, Load::Put(clients), name, Some(must), Some(goal))
+/// Told, not asked.
+const FREE: f64 = 0.0;
+
+/// A pair gets its loads in this order: reads find what writes before them left.
+const ROWS: &[Row] = {
+    use Figure::{P50, P99, Processor, Throughput};
+    &[
+        (("atoll", "etcd"), Put(1), Throughput, 1.8, 2.4),
+        (("atoll", "etcd"), Put(16), Throughput, 4.5, 6.5),
+        (("atoll", "etcd"), Put(64), Throughput, 5.0, 7.0),
+        (("atoll", "etcd"), Put(256), Throughput, 5.0, 6.5),
+        (("atoll-grpc", "etcd"), Put(64), Throughput, 2.0, 3.5),
+        (("atoll", "redis-wait"), Put(1), Throughput, 1.0, 1.2),
+        (("atoll", "redis-wait"), Put(16), Throughput, 1.5, 2.0),
+        (("atoll", "redis-wait"), Put(64), Throughput, 1.5, 2.0),
+        (("atoll", "redis-wait"), Put(256), Throughput, 1.7, 2.2),
+        (("atoll", "redis-always"), Put(64), Throughput, 0.6, 0.8),
+        (("atoll", "zookeeper"), Put(64), Throughput, 5.0, 7.0),
+        (("atoll", "nats"), Put(64), Throughput, 1.8, 2.5),
+        (("atoll", "etcd"), Get(64), Throughput, 6.0, 7.0),
+        (("atoll-lease", "etcd"), Get(64), Throughput, 6.0, 9.0),
+        (("atoll", "redis-cluster"), Bench("set", 16), Throughput, 0.6, 0.85),
+        (("atoll-lease", "redis-cluster"), Bench("get", 16), Throughput, 1.5, 2.0),
+        (("atoll", "redis-cluster"), Bench("get", 16), Throughput, FREE, FREE),
+        (("atoll-lease", "redis-memory"), Bench("get", 1), Throughput, 0.85, 0.9),
+        (("atoll", "redis-memory"), Bench("get", 1), Throughput, FREE, FREE),
+        (("atoll", "etcd"), Put(1), P99, FREE, 0.5),
+        (("atoll", "etcd"), Put(16), P99, FREE, 0.5),
+        (("atoll", "etcd"), Put(64), P99, FREE, 0.5),
+        (("atoll", "etcd"), Put(256), P99, FREE, 0.5),
+        (("atoll", LIMITS), Put(1), P50, 1.8, 1.4),
+        (("atoll", LIMITS), Put(1), P99, 4.0, 2.7),
+        (("atoll", LIMITS), Put(16), P99, 7.0, 4.5),
+        (("atoll", LIMITS), Put(64), P99, 18.0, 12.0),
+        (("atoll", ITSELF), Away(64), Processor, FREE, 1.6),
+        (("atoll", "floor"), Put(1), Throughput, FREE, FREE),
+        (("atoll", "floor"), Put(16), Throughput, FREE, FREE),
+        (("atoll", "floor"), Put(64), Throughput, FREE, FREE),
+        (("atoll", "floor"), Put(256), Throughput, FREE, FREE),
+        (("atoll", "floor"), Bench("set", 16), Throughput, FREE, FREE),
+        (("atoll", "floor"), Bench("get", 16), Throughput, FREE, FREE),
+        (("atoll", "floor"), Put(16), P99, FREE, FREE),
+        // Whether the machine allows what is asked of ours.
+        (("floor", LIMITS), Put(16), P99, FREE, FREE),
+        (("floor", "redis-cluster"), Bench("set", 16), Throughput, FREE, FREE),
+        (("canned", "redis-cluster"), Bench("get", 16), Throughput, FREE, FREE),
+    ]
+};
+
+/// Each once, in the order of their first coming.
+fn distinct<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
+    let mut found = Vec::new();
+    for one in all {
+        if !found.contains(&one) {
+            found.push(one);
+        }
+    }
+    found
 }
 
-const fn same(
-    ours: &'static str,
-    peer: &'static str,
-    load: Load,
-    name: &'static str,
-    must: f64,
-    goal: f64,
-) -> Asked {
-    (ours, load, peer, load, name, Some(must), Some(goal))
+/// Who is measured beside whom.
+pub(crate) fn pairs() -> Vec<Pair> {
+    distinct(ROWS.iter().map(|(pair, ..)| *pair))
 }
 
-/// Reads by ReadIndex beside Redis: the targets there are for leases.
-const fn told(peer: &'static str, load: Load, name: &'static str) -> Asked {
-    ("atoll", load, peer, load, name, None, None)
+/// What those two are asked.
+pub(crate) fn loads(pair: Pair) -> impl Iterator<Item = Load> {
+    distinct(ROWS.iter().filter(|row| row.0 == pair).map(|row| row.1)).into_iter()
 }
 
-const THROUGHPUT: &[Asked] = &[
-    put("etcd", 1, "etcd, 3 nodes", 1.8, 2.4),
-    put("etcd", 16, "etcd, 3 nodes", 4.5, 6.5),
-    put("etcd", 64, "etcd, 3 nodes", 5.0, 7.0),
-    put("etcd", 256, "etcd, 3 nodes", 5.0, 6.5),
-    same("atoll-grpc", "etcd", Load::Put(64), "etcd, 3 nodes", 2.0, 3.5),
-    put("redis-wait", 1, "Redis 1+2 always, WAIT 1", 1.0, 1.2),
-    put("redis-wait", 16, "Redis 1+2 always, WAIT 1", 1.5, 2.0),
-    put("redis-wait", 64, "Redis 1+2 always, WAIT 1", 1.5, 2.0),
-    put("redis-wait", 256, "Redis 1+2 always, WAIT 1", 1.7, 2.2),
-    put("redis-always", 64, "one Redis, always", 0.6, 0.8),
-    put("zookeeper", 64, "ZooKeeper, 3 nodes", 5.0, 7.0),
-    put("nats", 64, "NATS KV R3 (does not sync)", 1.8, 2.5),
-    same("atoll", "etcd", Load::Get(64), "etcd, linearizable", 6.0, 7.0),
-    same("atoll-lease", "etcd", Load::Get(64), "etcd, linearizable", 6.0, 9.0),
-    same("atoll", "redis-cluster", Load::Bench("set", 16), "3 Redis masters in memory", 0.6, 0.85),
-    same(
-        "atoll-lease",
-        "redis-cluster",
-        Load::Bench("get", 16),
-        "3 Redis masters in memory",
-        1.5,
-        2.0,
-    ),
-    told("redis-cluster", Load::Bench("get", 16), "3 Redis masters in memory"),
-    same("atoll-lease", "redis-memory", Load::Bench("get", 1), "Redis in memory", 0.85, 0.9),
-    told("redis-memory", Load::Bench("get", 1), "Redis in memory"),
-];
-
-/// How much of what the machine allows is reached: told, not asked.
-const SHARES: &[Load] = &[
-    Load::Put(1),
-    Load::Put(16),
-    Load::Put(64),
-    Load::Put(256),
-    Load::Bench("set", 16),
-    Load::Bench("get", 16),
-    Load::Bench("set", 1),
-    Load::Bench("get", 1),
-];
-
-fn manner(system: &str) -> &'static str {
-    match system {
+fn name(((ours, theirs), load, figure, ..): Row) -> String {
+    let manner = match ours {
         "atoll-lease" => " (lease)",
         "atoll-grpc" => " (etcd's gRPC)",
+        "floor" => ", *of the bare lower bound*",
+        "canned" => ", *of a server that does nothing*",
         _ => "",
-    }
+    };
+    let figure = match figure {
+        Figure::Throughput => "throughput",
+        Figure::P50 => "p50",
+        Figure::P99 => "p99",
+        Figure::Processor => "servers' processor time",
+    };
+    let theirs = match theirs {
+        "etcd" => "etcd, 3 nodes",
+        "redis-wait" => "Redis 1+2 always, WAIT 1",
+        "redis-always" => "one Redis, always",
+        "redis-memory" => "Redis in memory",
+        "redis-cluster" => "3 Redis masters in memory",
+        "zookeeper" => "ZooKeeper, 3 nodes",
+        "nats" => "NATS KV R3 (does not sync)",
+        "floor" => "the bare lower bound",
+        LIMITS => "(F + R)",
+        ITSELF => "at the leader",
+        other => other,
+    };
+    format!("{load}{manner}: {figure} / {theirs}")
+}
+
+fn ratio(row @ (pair, load, figure, must, goal): Row, figures: &Figures) -> Option<Ratio> {
+    let of = |sample: &Sample| match figure {
+        Figure::Throughput => sample.per_second,
+        Figure::P50 => sample.p50,
+        Figure::P99 => sample.p99,
+        Figure::Processor => sample.servers,
+    };
+    let quotient = |[ours, theirs]: &[Sample; 2]| {
+        of(ours) / if pair.1 == LIMITS { theirs.sync + theirs.round_trip } else { of(theirs) }
+    };
+    let quotients = figures.samples.get(&(pair, load))?.iter().map(quotient).collect();
+    let better = if figure == Figure::Throughput { Better::More } else { Better::Less };
+    let [must, goal] = [must, goal].map(|asked| (asked > FREE).then_some(asked));
+    Some(Ratio { name: name(row), better, quotients, must, goal })
 }
 
 /// Every ratio whose figures are there.
 pub(crate) fn ratios(figures: &Figures) -> Vec<Ratio> {
-    let mut found = Vec::new();
-    let per_second = |samples: &[Sample]| samples.iter().map(|s| s.per_second).collect();
-    for (ours, load, peer, theirs, name, must, goal) in THROUGHPUT {
-        let pair = figures.of(ours, *load).zip(figures.of(peer, *theirs));
-        let Some((mine, other)) = pair else { continue };
-        found.push(Ratio {
-            name: format!("{load}{}: throughput / {name}", manner(ours)),
-            better: Better::More,
-            ours: per_second(mine),
-            theirs: per_second(other),
-            must: *must,
-            goal: *goal,
-        });
-    }
-    for clients in [1, 16, 64, 256] {
-        let load = Load::Put(clients);
-        let pair = figures.of("atoll", load).zip(figures.of("etcd", load));
-        let Some((mine, other)) = pair else { continue };
-        let p99 = |samples: &[Sample]| samples.iter().map(|s| s.p99).collect();
-        let name = format!("{load}: p99 / etcd's");
-        let (ours, theirs) = (p99(mine), p99(other));
-        let (must, goal) = (None, Some(0.5));
-        found.push(Ratio { name, better: Better::Less, ours, theirs, must, goal });
-    }
-    found.extend(latencies(figures));
-    if let Some((away, home)) =
-        figures.of("atoll", Load::Away(64)).zip(figures.of("atoll", Load::Put(64)))
-    {
-        let servers = |samples: &[Sample]| samples.iter().map(|s| s.servers).collect();
-        found.push(Ratio {
-            name: "SET, 64 clients, forwarded: servers' processor time / at the leader".into(),
-            better: Better::Less,
-            ours: servers(away),
-            theirs: servers(home),
-            must: None,
-            goal: Some(1.6),
-        });
-    }
-    for load in SHARES {
-        let pair = figures.of("atoll", *load).zip(figures.of("floor", *load));
-        let Some((mine, other)) = pair else { continue };
-        found.push(Ratio {
-            name: format!("{load}: throughput / the bare lower bound"),
-            better: Better::More,
-            ours: per_second(mine),
-            theirs: per_second(other),
-            must: None,
-            goal: None,
-        });
-    }
-    found
-}
-
-/// Against F + R of the same repeat.
-fn latencies(figures: &Figures) -> Vec<Ratio> {
-    type Of = fn(&Sample) -> f64;
-    let asked: [(usize, &str, Of, f64, Option<f64>); 4] = [
-        (1, "p50", |s| s.p50, 1.8, Some(1.4)),
-        (1, "p99", |s| s.p99, 4.0, Some(2.7)),
-        (16, "p99", |s| s.p99, 7.0, Some(4.5)),
-        (64, "p99", |s| s.p99, 18.0, Some(12.0)),
-    ];
-    let units: Vec<f64> = figures.limits.iter().map(|l| l.sync + l.round_trip).collect();
-    let mut found = Vec::new();
-    for (clients, name, of, must, goal) in asked {
-        let load = Load::Put(clients);
-        let Some(samples) = figures.of("atoll", load) else { continue };
-        let name = format!("{load}: {name} / (F + R)");
-        let (ours, theirs) = (samples.iter().map(of).collect(), units.clone());
-        found.push(Ratio { name, better: Better::Less, ours, theirs, must: Some(must), goal });
-    }
-    let name = "the log alone, 64 entries a batch: p99 / that of a bare sync".into();
-    let (ours, theirs) = figures.limits.iter().map(|it| it.log_and_bare).unzip();
-    found.push(Ratio {
-        name,
+    let log = Ratio {
+        name: "the log alone, 64 entries a batch: p99 / that of a bare sync".into(),
         better: Better::Less,
-        ours,
-        theirs,
+        quotients: figures.logs.iter().map(|(log, bare)| log / bare).collect(),
         must: Some(2.0),
         goal: Some(1.5),
-    });
-    found
+    };
+    [log].into_iter().chain(ROWS.iter().filter_map(|row| ratio(*row, figures))).collect()
 }

@@ -30,11 +30,12 @@ pub(crate) struct System {
     _processes: Vec<Node>,
 }
 
-/// All there are, in the order in which they take turns.
-pub(crate) const NAMES: [&str; 11] = [
+/// All there are.
+pub(crate) const NAMES: [&str; 12] = [
     "atoll",
     "atoll-lease",
     "floor",
+    "canned",
     "redis-wait",
     "redis-always",
     "redis-memory",
@@ -53,6 +54,7 @@ pub(crate) fn start(name: &'static str, tools: &Tools, folder: &Path) -> Result<
         "atoll" | "atoll-grpc" => atoll(name, tools, &folder, ""),
         "atoll-lease" => atoll(name, tools, &folder, LEASES),
         "floor" => floor(name, tools, &folder),
+        "canned" => canned(name, tools, &folder),
         "redis-wait" => redis_wait(name, &folder),
         "redis-always" => {
             one_redis(name, &folder, &["--appendonly", "yes", "--appendfsync", "always"])
@@ -117,6 +119,15 @@ fn floor(name: &'static str, tools: &Tools, folder: &Path) -> Result<System, Str
     processes.push(spawn(&tools.floor, &words, &folder.join("words"))?);
     open(local(base))?;
     Ok(System { addresses: vec![local(base)], ..system(name, "redis", processes) })
+}
+
+/// A server that does nothing: what the client allows.
+fn canned(name: &'static str, tools: &Tools, folder: &Path) -> Result<System, String> {
+    let port = free_ports(1);
+    let processes =
+        vec![spawn(&tools.floor, &["canned", &port.to_string()], &folder.join("words"))?];
+    open(local(port))?;
+    Ok(System { addresses: vec![local(port)], ..system(name, "redis", processes) })
 }
 
 fn redis(port: u16, folder: &Path, words: &[&str]) -> Result<Node, String> {
