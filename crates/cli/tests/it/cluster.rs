@@ -166,14 +166,26 @@ impl Drop for Process {
     }
 }
 
+/// The answer to a GET, with its head.
+fn page(http: SocketAddr, path: &str) -> Option<String> {
+    let mut stream = TcpStream::connect_timeout(&http, PATIENCE).ok()?;
+    stream.set_read_timeout(Some(PATIENCE)).ok()?;
+    let request = format!("GET {path} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).ok()?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).ok().map(|_| answer)
+}
+
 /// Whether `/readyz` says 200.
 pub(crate) fn ready(http: SocketAddr) -> bool {
-    let Ok(mut stream) = TcpStream::connect_timeout(&http, PATIENCE) else { return false };
-    let asked = stream.set_read_timeout(Some(PATIENCE)).and_then(|()| {
-        stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n")
-    });
-    let mut answer = String::new();
-    asked.is_ok() && stream.read_to_string(&mut answer).is_ok() && answer.contains(" 200 ")
+    page(http, "/readyz").is_some_and(|answer| answer.contains(" 200 "))
+}
+
+/// Whether the newest feature level is in force. A new cluster is ready a moment before: until all nodes have heard
+/// what the others speak, what needs a level is refused.
+fn raised(http: SocketAddr) -> bool {
+    let level = format!("atoll_feature_level {}", node::LEVEL);
+    page(http, "/metrics").is_some_and(|answer| answer.lines().any(|line| line == level))
 }
 
 /// How many found the cluster.
@@ -189,7 +201,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// All of them, ready. `extra` is further lines of `node.toml`.
+    /// All of them, ready and at the newest feature level. `extra` is further lines of `node.toml`.
     #[track_caller]
     pub(crate) fn start(extra: &str) -> Cluster {
         let dir = tempfile::Builder::new().prefix("atoll-test-").tempdir().expect("a folder");
@@ -197,7 +209,7 @@ impl Cluster {
         let nodes = (0..3).map(|_| None).collect();
         let mut cluster = Cluster { dir, ports, extra: extra.to_owned(), nodes };
         (1..=3).for_each(|node| cluster.launch(node));
-        (1..=3).for_each(|node| cluster.wait_ready(node));
+        (1..=3).for_each(|node| cluster.wait_until(node, |http| raised(http) && ready(http)));
         cluster
     }
 
@@ -267,6 +279,11 @@ impl Cluster {
 
     #[track_caller]
     pub(crate) fn wait_ready(&mut self, node: usize) {
+        self.wait_until(node, ready);
+    }
+
+    #[track_caller]
+    fn wait_until(&mut self, node: usize, ready: fn(SocketAddr) -> bool) {
         let http = local(self.ports[node - 1][2]);
         let until = Instant::now() + PATIENCE;
         let process = self.nodes[node - 1].as_mut().expect("launched before");

@@ -1,9 +1,8 @@
 //! A data folder put back from a copy that was made while the node served.
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::Cluster;
 use std::fs;
 use std::path::Path;
-use std::time::Instant;
 
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a folder of our own");
@@ -25,12 +24,6 @@ fn a_folder_put_back_from_a_copy_is_refused() {
     let leader = cluster.leader();
     let (node, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let mut client = cluster.client(other);
-    // Until all nodes have said what they speak, older ones may be among them, which vouch for nothing.
-    let raised = format!("feature_level:{}", node::LEVEL);
-    let until = Instant::now() + PATIENCE;
-    while !client.text("INFO atoll").contains(&raised) {
-        assert!(Instant::now() < until, "the level is not raised; {}", cluster.last_words());
-    }
     (0..200).for_each(|n| assert_eq!(client.text(&format!("SET key{n} {n}")), "OK"));
     let (folder, saved) = (cluster.folder(node), cluster.folder(node).with_extension("copy"));
     // As a snapshot of the file system: of one moment.

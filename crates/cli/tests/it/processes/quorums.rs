@@ -11,12 +11,7 @@ const CREATE: &str = "KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quor
 #[test]
 fn what_quorums_acknowledged_survives_every_kill() {
     let mut cluster = Cluster::start("");
-    let until = Instant::now() + PATIENCE;
-    let mut declared = || cluster.client(1).text(CREATE);
-    // Started a moment ago: until all have heard what the others speak, it is refused with that reason.
-    let said = std::iter::repeat_with(&mut declared)
-        .find(|said| !said.contains("feature level") || Instant::now() > until);
-    assert_eq!(said.as_deref(), Some("OK"));
+    assert_eq!(cluster.client(1).text(CREATE), "OK");
     for node in 1..=3 {
         let mut client = cluster.client(node);
         // Declared a moment ago: it says so until it is served there.
