@@ -101,7 +101,9 @@ impl Node {
 
     fn seen(&mut self, now: Now, (node, standing): (NodeId, Standing), out: &mut Effects<Node>) {
         if standing == Standing::Alive {
-            self.liveness.doubted.remove(&node);
+            if self.liveness.doubted.remove(&node).is_some() && self.alive.is_silent(node) {
+                self.greet(now, node, out); // Others hear it, and would vote for it.
+            }
             return;
         }
         self.liveness.doubted.entry(node).or_insert(now.mono);
@@ -122,6 +124,14 @@ impl Node {
             // Listeners take whatever they hear for a sign.
             _ => self.alive.is_heard(now, node, self.lately()),
         }
+    }
+
+    /// Whether neither this node nor any that it can ask hears another. Only SWIM asks: to a listener a node that is
+    /// cut off from it alone looks the same.
+    pub(crate) fn is_down(&self, node: NodeId) -> bool {
+        self.config.detector == Detector::Swim
+            && self.alive.is_silent(node)
+            && self.standing(node).is_some_and(|standing| !standing.may_live())
     }
 
     /// Whether somebody has asked it in vain, and it may still contradict.

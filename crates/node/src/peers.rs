@@ -2,8 +2,8 @@
 //!
 //! Quiet groups (`raft::quiet`) have no deadlines: this node listens in their place. When a peer that leads has been
 //! silent for the shortest election timeout, or is heard in a new life, the quiet groups that it leads are woken
-//! (`PeerDown`); when it is heard again, those led here greet it (`PeerUp`). Any packet of a peer shows that it
-//! lives.
+//! (`PeerDown`). Those led here rest without a peer that nobody hears; when it is heard again, they greet it
+//! (`PeerUp`). Any packet of a peer shows that it lives.
 //!
 //! So it is said only to those who listen, members of a group that is led here, and only if nothing else left for them
 //! for an interval ([`Peers::told`]): each interval brings them a packet of one kind or the other, and either may be
@@ -163,11 +163,13 @@ impl Node {
         (before, life): (Option<u64>, u64),
         out: &mut Effects<Node>,
     ) {
-        let reborn = before != Some(life);
+        let (reborn, back) = (before != Some(life), self.alive.is_silent(from));
         let peer = self.alive.0.entry(from).or_insert_with(|| Peer::new(now, &self.config));
         let leads = || self.census.led_by(from).next().is_some();
         peer.hear(now.mono, self.config.heartbeat, leads);
-        let back = core::mem::take(&mut peer.silent);
+        if core::mem::take(&mut peer.silent) {
+            peer.said = None; // It may have missed this node too, and rest without it.
+        }
         if reborn {
             // Perhaps with an older binary; and whatever it led, it leads no more.
             (peer.level, peer.said) = (0, None);
@@ -176,9 +178,13 @@ impl Node {
             self.tell(now, (from, from), |peer| Request::PeerDown { peer }, out);
         }
         if reborn || back {
-            let me = self.identity.node;
-            self.tell(now, (me, from), |peer| Request::PeerUp { peer }, out);
+            self.greet(now, from, out);
         }
+    }
+
+    /// Groups that are led here may have rested without the peer.
+    pub(crate) fn greet(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
+        self.tell(now, (self.identity.node, node), |peer| Request::PeerUp { peer }, out);
     }
 
     /// The peer understands what release 0.1 does not.
@@ -263,14 +269,17 @@ impl Node {
         often(self.cluster.nodes.len())
     }
 
-    /// Nobody gets an answer from a peer any more: whatever it leads here is woken, unless it was heard by this node
-    /// since.
+    /// Nobody gets an answer from a peer any more: whatever it leads here is woken, and what is led here counts on it
+    /// no more; unless it was heard by this node since.
     pub(crate) fn given_up(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
-        let Some(peer) = self.alive.0.get_mut(&node).filter(|peer| !peer.silent) else { return };
-        if now.mono.since(peer.ear.heard()) >= self.config.election.0 {
-            peer.silent = true;
+        let Some(peer) = self.alive.0.get_mut(&node) else { return };
+        if now.mono.since(peer.ear.heard()) < self.config.election.0 {
+            return;
+        }
+        if !core::mem::replace(&mut peer.silent, true) {
             self.tell(now, (node, node), |peer| Request::PeerDown { peer }, out);
         }
+        self.tell(now, (self.identity.node, node), |peer| Request::PeerDown { peer }, out);
     }
 
     /// Whether a group that is led here has a replica on the node.
@@ -288,8 +297,8 @@ impl Node {
         self.timers.set(Timer::Alive, (self.cluster.nodes.len() > 1).then_some(next));
     }
 
-    /// A group's timer has rung, perhaps early. One that is led here, and all of whose nodes understand, may go quiet
-    /// when its deadline has passed.
+    /// A group's timer has rung, perhaps early. One that is led here, and whose nodes all understand or are down, may
+    /// go quiet when its deadline has passed.
     pub(crate) fn raft_due(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         use protocol::Protocol;
         let me = self.identity.node;
@@ -298,11 +307,12 @@ impl Node {
         if deadline.is_none_or(|at| at > now.mono) {
             return self.timers.set(Timer::Raft(id), deadline);
         }
-        let members = &group.info.keyspace.members;
-        if group.raft.is_leading()
-            && members.iter().all(|(_, node)| *node == me || self.alive.understands(*node))
-        {
-            self.drive(now, id, Input::Request(Request::GoQuiet), out);
+        let others = group.info.keyspace.members.iter().filter(|(_, node)| *node != me);
+        let agrees = |node| self.alive.understands(node) || self.is_down(node);
+        if group.raft.is_leading() && others.clone().all(|(_, node)| agrees(*node)) {
+            let down = others.filter(|(_, node)| self.is_down(*node));
+            let without = down.map(|(replica, _)| *replica).collect();
+            self.drive(now, id, Input::Request(Request::GoQuiet { without }), out);
         }
         let due = |group: &crate::Group| group.raft.deadline().is_some_and(|at| at <= now.mono);
         if self.groups.get(&id).is_some_and(|group| due(group)) {

@@ -49,7 +49,7 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
     followers.sort_unstable();
     for (name, id) in followers {
         let progress = &leader.followers[&id];
-        (name, progress.matched, progress.round, progress.told).hash(into);
+        (name, progress.matched, progress.round, progress.told, progress.absent).hash(into);
         (progress.priority, progress.catch_up.goal, progress.catch_up.quick).hash(into);
         match &progress.flow {
             Flow::Probe { next, asked } => (0u8, next, asked.is_some()).hash(into),

@@ -46,7 +46,8 @@ impl Raft {
         let open = leader.handover.is_none() && self.commit >= leader.noop && self.is_settled();
         let voter = to != self.config.id && self.voters().contains(to);
         // Who is quiet holds all there is.
-        open && voter && (self.is_quiet() || self.is_caught_up(now, to))
+        let level = self.is_quiet() || self.is_caught_up(now, to);
+        open && voter && level && !self.is_absent(to)
     }
 
     pub(crate) fn on_step_down(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {

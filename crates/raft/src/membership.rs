@@ -221,6 +221,7 @@ impl Progress {
             round: 0,
             told: 0,
             priority: 0,
+            absent: false,
             catch_up: CatchUp { goal: last, since: now, quick: false },
         }
     }

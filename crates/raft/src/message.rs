@@ -237,10 +237,15 @@ pub enum Request {
         /// Where it reaches.
         mark: Mark,
     },
-    /// A heartbeat is due, and all hosts of the group understand [`Message::Quiet`]: a leader without anything to do
-    /// says that instead.
-    GoQuiet,
-    /// The peer's node has been silent for the shortest election timeout, or was started again.
+    /// A heartbeat is due, and all hosts of the group that are heard understand [`Message::Quiet`]: a leader without
+    /// anything to do says that instead.
+    GoQuiet {
+        /// Members whose nodes nobody hears; one that another hears would stand, and might win. The host owes a
+        /// [`Request::PeerUp`] for each when it is heard again.
+        without: NodeSet,
+    },
+    /// The peer's node has been silent for the shortest election timeout, or was started again. A leader is owed a
+    /// [`Request::PeerUp`] after it.
     PeerDown {
         /// The peer.
         peer: NodeId,

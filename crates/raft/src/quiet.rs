@@ -7,6 +7,12 @@
 //! it and has no deadline from then on; when all have acknowledged, the leader has none either. If one does not within
 //! the shortest election timeout, all are woken by a heartbeat.
 //!
+//! **Without those who are down.** The host names the members whose nodes nobody hears. If the others are a majority
+//! they rest without them, so that a node's absence does not keep every group awake. The absent may lag; the leader is
+//! woken when one of them is heard again (`PeerUp`, or a word of its own) and feeds it. They are not told `Quiet`: it
+//! commits what it names, and their logs are not known to agree. A quiet leader that loses its majority (`PeerDown`) is
+//! woken too, and check-quorum deposes it.
+//!
 //! **On a crowded host** ([`crate::Config::crowded`]) a proposal is no reason to stay awake, nor to ask anybody: the
 //! entry wakes the followers, and `Quiet` at the next heartbeat's time tells them of its commit. A group that is
 //! written now and then pays one round for it, not a dozen. Reads keep a group awake as ever: its lease lives on
@@ -26,7 +32,7 @@
 //! **Safety.** Being quiet changes deadlines only. A quiet follower's `heard` is as old as it is: it refuses votes for
 //! what it promised and no longer; so a lease runs out by itself, and who wakes a follower leaves the promise whole.
 
-use crate::state::{Flow, Role};
+use crate::state::{Flow, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Message, Raft, Request};
 use protocol::{Effects, Input, Instant, Mutant, NodeId, NodeSet};
@@ -53,6 +59,19 @@ impl Rest {
     /// What its future depends on, but for times.
     pub(crate) fn facts(&self) -> (bool, Option<(u64, usize)>) {
         (self.quiet, self.asked.as_ref().map(|(index, _, acked)| (*index, acked.len())))
+    }
+}
+
+impl Leader {
+    /// The followers that are not absent.
+    fn present(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
+        self.followers.iter().filter(|(_, it)| !it.absent).map(|(id, it)| (*id, &**it))
+    }
+
+    /// Whether a batch is held back or a snapshot on its way, if only for one that is absent: either takes a deadline.
+    fn owes(&self) -> bool {
+        let sends = self.followers.values().any(|it| matches!(it.flow, Flow::Snapshot(_)));
+        sends || !self.thrift.spared.is_empty()
     }
 }
 
@@ -90,8 +109,10 @@ impl Raft {
             assert_eq!(leader.own, last.index, "quiet while its disk works");
             assert!(leader.reads.asked.is_empty(), "quiet with reads under way");
             assert!(leader.handover.is_none(), "quiet while it hands over");
-            let level = leader.followers.values().all(|follower| follower.matched == last.index);
+            let level = leader.present().all(|(_, follower)| follower.matched == last.index);
             assert!(level, "quiet with a follower that lags");
+            assert!(self.reached(&self.attending()), "quiet without a majority");
+            assert!(!leader.owes(), "quiet with something to send");
         }
     }
 
@@ -106,6 +127,13 @@ impl Raft {
                     message,
                     Message::Vote { .. } | Message::AppendReject { .. } | Message::ReadIndex { .. }
                 ) || self.is_missed_by(*from, message)
+                    || self.is_absent(*from)
+            }
+            Input::Request(Request::PeerDown { peer }) => {
+                !self.reached(&self.attending().iter().filter(|id| id != peer).collect())
+            }
+            Input::Request(Request::PeerUp { .. }) => {
+                !self.config.planted.is(Mutant::PeerUpUnheard)
             }
             Input::Request(request) => matches!(
                 request,
@@ -115,7 +143,6 @@ impl Raft {
                     | Request::Change { .. }
                     | Request::Transfer { .. }
                     | Request::StepDown
-                    | Request::PeerUp { .. }
             ),
             Input::Deadline => false,
         };
@@ -133,6 +160,17 @@ impl Raft {
         self.configuration().contains(from) || *last >= self.log.last()
     }
 
+    /// Whether this leader does without a follower whose node is silent.
+    pub(crate) fn is_absent(&self, id: NodeId) -> bool {
+        self.leads().and_then(|leader| leader.followers.get(&id)).is_some_and(|it| it.absent)
+    }
+
+    /// This leader, and its followers that are not absent.
+    fn attending(&self) -> NodeSet {
+        let present = self.leads().into_iter().flat_map(Leader::present);
+        present.map(|(id, _)| id).chain([self.config.id]).collect()
+    }
+
     /// Leads aloud again.
     fn wake_leader(&mut self, now: Instant, out: &mut Effects<Raft>) {
         self.stir(now);
@@ -146,15 +184,24 @@ impl Raft {
         self.rest.quiet = false;
         self.deadline = now + self.config.heartbeat;
         if let Ok(leader) = self.leader_mut() {
-            leader.followers.values_mut().for_each(|progress| progress.heard = now);
+            let present = leader.followers.values_mut().filter(|progress| !progress.absent);
+            present.for_each(|progress| progress.heard = now);
             leader.disk.1 = now; // Nothing was owed until now.
         }
     }
 
     /// The host would have it quiet; a heartbeat is due.
-    pub(crate) fn on_go_quiet(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {
-        if !self.is_leading() || self.rest.quiet || now < self.deadline {
+    pub(crate) fn on_go_quiet(
+        &mut self,
+        now: Instant,
+        without: &NodeSet,
+        out: &mut Effects<Raft>,
+    ) -> Handled {
+        if self.rest.quiet || now < self.deadline {
             return Err(Ignored::WrongRole);
+        }
+        for (id, progress) in &mut self.leader_mut()?.followers {
+            progress.absent = without.contains(*id);
         }
         if !self.may_rest(now) {
             self.rest.asked = None;
@@ -168,44 +215,44 @@ impl Raft {
             return Ok(());
         }
         self.deadline = now + self.config.heartbeat;
-        for peer in self.peers().into_iter().filter(|peer| !acked.contains(*peer)) {
-            if let Ok(leader) = self.leader_mut()
-                && let Some(progress) = leader.followers.get_mut(&peer)
-            {
+        for (peer, progress) in &mut self.leader_mut()?.followers {
+            if !progress.absent && !acked.contains(*peer) {
                 progress.told = index;
+                // Early: as a heartbeat, it says that this replica led when it was sent; and all it names is committed.
+                out.send_early(*peer, Message::Quiet { term, index });
             }
-            // Early: as a heartbeat, it says that this replica led when it was sent; and all it names is committed.
-            out.send_early(peer, Message::Quiet { term, index });
         }
         self.all_quiet();
         Ok(())
     }
 
-    /// Idle for long, nothing on its way, and every follower alive and caught up.
+    /// Idle for long, nothing on its way, and every follower that is not absent alive and caught up.
     fn may_rest(&self, now: Instant) -> bool {
         let (last, patience) = (self.log.last().index, self.config.election);
-        let settled = |leader: &crate::state::Leader| {
+        let settled = |leader: &Leader| {
             let reads = leader.reads.asked.is_empty() && leader.reads.waiting.is_empty();
-            let caught_up = leader.followers.values().all(|progress| {
+            let caught_up = leader.present().all(|(_, progress)| {
                 let level =
                     progress.matched == last && matches!(progress.flow, Flow::Replicate { .. });
                 level && now.since(progress.heard) < patience.0
             });
             // Whoever is wanted more as a leader is handed leadership first.
             let priority = self.priority(now);
-            let content = leader.followers.values().all(|p| p.priority <= priority);
+            let content = leader.present().all(|(_, p)| p.priority <= priority);
             let handing_over = leader.handover.is_some();
-            reads && caught_up && content && !handing_over && leader.own == last
+            let done = reads && !handing_over && !leader.owes() && leader.own == last;
+            done && caught_up && content && self.reached(&self.attending())
         };
         let idle = self.commit == last && self.is_settled() && self.is_idle(now);
         idle && self.leads().is_some_and(settled)
     }
 
-    /// The leader is quiet once all its followers are.
+    /// The leader is quiet once all its followers are, or are absent.
     fn all_quiet(&mut self) {
-        let peers = self.peers();
-        let Some((index, _, acked)) = &self.rest.asked else { return };
-        if peers.iter().all(|peer| acked.contains(*peer)) {
+        let (Some(leader), Some((index, _, acked))) = (self.leads(), &self.rest.asked) else {
+            return;
+        };
+        if leader.present().all(|(peer, _)| acked.contains(peer)) {
             assert_eq!(*index, self.log.last().index, "quiet with something new to say");
             self.rest.asked = None;
             self.rest.quiet = true;
@@ -246,8 +293,14 @@ impl Raft {
         Ok(())
     }
 
-    /// The peer's node is silent, or in a new life: whoever led there may lead no more.
+    /// The peer's node is silent, or in a new life: whoever led there may lead no more, and a quiet leader does without
+    /// whoever followed there.
     pub(crate) fn on_peer_down(&mut self, now: Instant, peer: NodeId) -> Handled {
+        if let Role::Leader(leader) = &mut self.role {
+            let progress = leader.followers.get_mut(&peer).ok_or(Ignored::NotAMember)?;
+            progress.absent |= self.rest.quiet;
+            return Ok(());
+        }
         let led =
             matches!(self.role, Role::Follower { leader: Some(leader), .. } if leader == peer);
         let deaf = self.config.planted.is(Mutant::PeerDownUnheard);
@@ -266,8 +319,11 @@ impl Raft {
         Ok(())
     }
 
-    /// The peer was started again, or is heard again: a leader has been woken to greet it.
+    /// The peer was started again, or is heard again: a leader has been woken to greet it, and one that was about
+    /// to rest, perhaps without it, thinks again.
     pub(crate) fn on_peer_up(&mut self) -> Handled {
-        if self.is_leading() { Ok(()) } else { Err(Ignored::WrongRole) }
+        self.leader_mut()?;
+        self.rest.asked = None;
+        Ok(())
     }
 }

@@ -129,6 +129,8 @@ pub(crate) struct Progress {
     pub(crate) told: u64,
     /// How much it is wanted as a leader, by its last answer.
     pub(crate) priority: u8,
+    /// The host has named it as silent and it has not answered since: the group rests without it (`quiet`).
+    pub(crate) absent: bool,
     pub(crate) catch_up: CatchUp,
 }
 
@@ -351,7 +353,9 @@ impl Raft {
         let mut heard = NodeSet::from_iter([self.config.id]);
         match &self.role {
             Role::Leader(leader) => {
-                let answered = leader.followers.iter().filter(|(_, p)| recent(p.heard));
+                let left_out = |p: &Progress| self.rest.quiet && p.absent;
+                let answered =
+                    leader.followers.iter().filter(|(_, p)| recent(p.heard) && !left_out(p));
                 heard = answered.map(|(id, _)| *id).chain(heard.iter()).collect();
             }
             Role::Follower { leader: Some(leader), .. } if self.heard.is_some_and(recent) => {

@@ -63,7 +63,7 @@ impl Raft {
                 self.on_chunk_loaded(now, to, (transfer, seq), mark, (bytes, last), out)
             }
             Request::Installed { mark } => self.on_installed(mark, out),
-            Request::GoQuiet => self.on_go_quiet(now, out),
+            Request::GoQuiet { without } => self.on_go_quiet(now, &without, out),
             Request::PeerDown { peer } => self.on_peer_down(now, peer),
             Request::PeerUp { .. } => self.on_peer_up(),
             Request::Change { context, voters, learners } => {

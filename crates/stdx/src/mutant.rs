@@ -41,6 +41,8 @@ pub enum Mutant {
     AnswerToAnotherRead,
     /// raft: a quiet follower is not woken when its leader's node is silent or in a new life.
     PeerDownUnheard,
+    /// raft: a quiet leader is not woken when the node of a member is heard again.
+    PeerUpUnheard,
     /// raft: a leader that its configuration has removed counts itself.
     CountItselfRemoved,
     /// raft: in a joint configuration a majority of the new half is enough.

@@ -25,6 +25,8 @@ pub(super) struct Cluster {
     asked: u64,
     /// If there are any, only nodes of the same side hear each other.
     pub(super) sides: Vec<BTreeSet<NodeId>>,
+    /// A link that carries nothing, in this direction.
+    pub(super) cut: Option<(NodeId, NodeId)>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
     /// How many messages of consensus were sent.
@@ -45,6 +47,7 @@ impl Cluster {
             answers: 0,
             asked: 0,
             sides: Vec::new(),
+            cut: None,
             heard: vec![String::new(); size],
             messages: 0,
         };
@@ -81,7 +84,7 @@ impl Cluster {
         let now = self.time();
         for (from, to, packet) in core::mem::take(&mut self.mail) {
             let side = self.sides.iter().find(|side| side.contains(&from));
-            if side.is_some_and(|side| !side.contains(&to)) {
+            if side.is_some_and(|side| !side.contains(&to)) || self.cut == Some((from, to)) {
                 continue;
             }
             if let Some((host, _)) = &mut self.nodes[to.0 as usize - 1] {

@@ -67,3 +67,66 @@ fn phi_slows_no_election() {
         "without a leader for {phi} ms, with a fixed timeout for {fixed} ms"
     );
 }
+
+/// Messages of consensus in one second, after all has had time to settle.
+fn chatter(cluster: &mut Cluster) -> usize {
+    cluster.pass(10_000);
+    let before = cluster.messages;
+    cluster.pass(1_000);
+    cluster.messages - before
+}
+
+/// Twelve keyspaces at rest, led by all three nodes.
+fn resting() -> Cluster {
+    let mut cluster = cluster(Detector::Swim);
+    (0..12).for_each(|n| cluster.run(0, &format!("KEYSPACE CREATE k{n}")));
+    assert_eq!(chatter(&mut cluster), 0);
+    cluster
+}
+
+fn write_to_all(cluster: &mut Cluster, n: usize) {
+    (0..12).for_each(|k| cluster.run(n, &format!("SET k{k}:a 1")));
+}
+
+#[test]
+fn a_node_that_is_down_keeps_no_group_awake_and_catches_up_when_it_is_back() {
+    let mut cluster = resting();
+    cluster.crash(2);
+    write_to_all(&mut cluster, 0);
+    assert_eq!(chatter(&mut cluster), 0, "one is down");
+    cluster.crash(1);
+    cluster.start(1);
+    assert_eq!(chatter(&mut cluster), 0, "another has never heard it in its life");
+    cluster.start(2);
+    assert_eq!(chatter(&mut cluster), 0, "it is back");
+    let commits = |n| {
+        let groups = cluster.core(n).groups();
+        groups.map(|(id, group)| (id, group.raft.commit_index())).collect::<Vec<_>>()
+    };
+    assert_eq!(commits(2), commits(0));
+    assert_eq!(cluster.leaders().len(), 14, "with the catalog and `default`");
+}
+
+#[test]
+fn a_quiet_leader_that_loses_its_majority_steps_down() {
+    let mut cluster = resting();
+    cluster.crash(2);
+    assert_eq!(chatter(&mut cluster), 0);
+    assert!(cluster.leaders().values().any(|n| *n == 0));
+    cluster.crash(1);
+    cluster.pass(10_000);
+    assert_eq!(cluster.leaders().len(), 0, "{:?}", cluster.leaders());
+}
+
+/// If it were left out, it would miss its leader, and the quiet third would vote for it.
+#[test]
+fn no_group_rests_without_a_node_that_only_its_leader_cannot_hear() {
+    let mut cluster = resting();
+    cluster.cut = Some((NodeId(3), NodeId(1)));
+    cluster.pass(10_000);
+    write_to_all(&mut cluster, 1);
+    let led = |cluster: &Cluster| cluster.leaders().into_values().filter(|n| *n == 0).count();
+    let before = led(&cluster);
+    cluster.pass(10_000);
+    assert!(before > 0 && led(&cluster) >= before, "{before}, then {}", led(&cluster));
+}

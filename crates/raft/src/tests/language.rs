@@ -115,7 +115,8 @@ impl Language for Words {
             }
             ["read", context] => Request::Read { context: number(context)? },
             ["read-here", context] => Request::ReadHere { context: number(context)? },
-            ["go-quiet"] => Request::GoQuiet,
+            ["go-quiet"] => Request::GoQuiet { without: NodeSet::new() },
+            ["go-quiet", "without", silent] => Request::GoQuiet { without: ids(silent)? },
             ["peer-down", peer] => Request::PeerDown { peer: NodeId(number(peer)?) },
             ["peer-up", peer] => Request::PeerUp { peer: NodeId(number(peer)?) },
             ["change", to @ ..] => {

@@ -152,7 +152,7 @@ impl Trial {
     }
 
     /// With everything mended, what is proposed is committed everywhere, and then there is silence; when the leader
-    /// falls in that silence, the others go on.
+    /// or a learner falls in that silence, the others go on, and rest without it; when it is back, it catches up.
     fn heal(&mut self) {
         let faults = core::mem::take(&mut self.faults);
         self.dead.clear();
@@ -162,12 +162,17 @@ impl Trial {
             self.restart(node);
         }
         self.idle = u64::MAX;
-        self.settle();
+        self.settle(self.chain + 3);
         let leader = self.leader().expect("all follow it");
         let core = self.world.core(leader).expect("it leads");
-        if faults && core.voters().len() > 2 {
-            self.world.crash(leader);
-            self.settle();
+        let falls = (core.voters().len() > 2).then_some(leader);
+        // A learner that is back asks for nothing.
+        let learner = core.configuration().learners.iter().next();
+        for node in falls.into_iter().chain(learner).filter(|_| faults) {
+            self.world.crash(node);
+            self.settle(self.chain + 3);
+            self.restart(node);
+            self.settle(self.chain);
         }
     }
 
@@ -178,8 +183,8 @@ impl Trial {
         leaders.max_by_key(|(_, core)| core.term()).map(|(id, _)| id)
     }
 
-    fn settle(&mut self) {
-        let goal = self.chain + 3;
+    /// Until all members that run have committed up to `goal`, and are quiet.
+    fn settle(&mut self, goal: u64) {
         for _ in 0..6000 {
             self.act();
             self.judge();
@@ -193,10 +198,9 @@ impl Trial {
                     Request::Propose { context: u64::MAX, payloads: [payload].into() },
                 );
             }
-            let whole = members.iter().all(|id| self.world.core(id).is_some());
             let done = |id| {
                 let core = self.world.core(id);
-                core.is_none_or(|core| (core.is_quiet() || !whole) && core.commit_index() >= goal)
+                core.is_none_or(|core| core.is_quiet() && core.commit_index() >= goal)
             };
             if settled && members.iter().all(done) {
                 return;
@@ -361,7 +365,10 @@ impl Trial {
             if !self.asleep.contains(&id) && self.world.core(id).is_some_and(due) {
                 if self.rests {
                     // A turn with this request, and with the deadline if the request has not put it off.
-                    self.world.request(id, Request::GoQuiet);
+                    let silent =
+                        |peer: &NodeId| self.heard.get(&(*peer, id)).is_some_and(|it| it.1);
+                    let without = self.nodes.iter().copied().filter(silent).collect();
+                    self.world.request(id, Request::GoQuiet { without });
                 } else {
                     self.world.deadline(id);
                 }
@@ -563,8 +570,8 @@ pub(super) const MUTANTS: [Mutant; 9] = [
 ];
 
 /// Bugs found where everything happens at once.
-pub(super) const ALL_MUTANTS: [Mutant; 2] =
-    [Mutant::RoundCountsItselfRemoved, Mutant::RestInHandover];
+pub(super) const ALL_MUTANTS: [Mutant; 3] =
+    [Mutant::RoundCountsItselfRemoved, Mutant::RestInHandover, Mutant::PeerUpUnheard];
 
 pub(super) const QUIET_MUTANTS: [Mutant; 1] = [Mutant::PeerDownUnheard];
 

@@ -492,6 +492,10 @@ fn a_replica_that_joins_neither_stands_nor_compacts_before_it_knows_the_members(
     assert_eq!(heard, Some(Ignored::Malformed), "a configuration in which nobody votes");
 }
 
+fn go_quiet() -> Input<Raft> {
+    Input::Request(Request::GoQuiet { without: NodeSet::new() })
+}
+
 impl Bench {
     /// A leader of two that has asked its follower to be quiet.
     fn resting() -> Bench {
@@ -499,7 +503,7 @@ impl Bench {
         bench.hear(PEER, Message::AppendAck { term: 1, matched: 1 });
         bench.now = at(2000);
         bench.hear(PEER, Message::HeartbeatAck { term: 1, round: 0, priority: 0 });
-        assert_eq!(bench.step(at(2000), Input::Request(Request::GoQuiet)), None);
+        assert_eq!(bench.step(at(2000), go_quiet()), None);
         bench
     }
 }
@@ -553,7 +557,7 @@ fn a_quiet_hour_is_no_fault_of_the_disk() {
     for peer in peers {
         bench.hear(peer, Message::HeartbeatAck { term: 1, round: 0, priority: 0 });
     }
-    bench.step(at(2000), Input::Request(Request::GoQuiet));
+    bench.step(at(2000), go_quiet());
     for peer in peers {
         bench.hear(peer, Message::QuietAck { term: 1, index: 1 });
     }
@@ -633,7 +637,7 @@ fn a_learner_answers_for_nobody_but_is_waited_for() {
     bench.hear(PEER, Message::HeartbeatAck { term: 1, round: 1, priority: 0 });
     assert!(bench.outputs.contains(&ready));
     bench.hear(learner, Message::HeartbeatAck { term: 1, round: 1, priority: 0 });
-    assert_eq!(bench.step(at(2000), Input::Request(Request::GoQuiet)), None);
+    assert_eq!(bench.step(at(2000), go_quiet()), None);
     bench.hear(PEER, Message::QuietAck { term: 1, index: 2 });
     assert!(!bench.core.is_quiet(), "its learner is not");
     bench.hear(learner, Message::QuietAck { term: 1, index: 2 });
