@@ -2,7 +2,7 @@
 //!
 //! **Going quiet.** The host asks for it when a heartbeat is due ([`crate::Request::GoQuiet`]), and only if the hosts
 //! of all replicas understand it. A leader agrees after it has been idle for the longest election timeout, with all
-//! it has committed, all followers alive and caught up, no read and no snapshot on its way. It then sends `Quiet`
+//! it has committed, its followers caught up (or down: below), no read and no snapshot on its way. It sends `Quiet`
 //! instead of heartbeats, again and again, to whoever has not acknowledged it; a follower learns the commit index by
 //! it and has no deadline from then on; when all have acknowledged, the leader has none either. If one does not within
 //! the shortest election timeout, all are woken by a heartbeat.

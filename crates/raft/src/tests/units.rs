@@ -644,6 +644,49 @@ fn a_learner_answers_for_nobody_but_is_waited_for() {
     assert!(bench.core.is_quiet());
 }
 
+const DOWN: NodeId = NodeId(3);
+
+impl Bench {
+    /// A leader of three, all level, that has asked [`PEER`] to be quiet and does without [`DOWN`].
+    fn resting_without() -> Bench {
+        let mut bench = Bench::new(3);
+        bench.now = at(1000);
+        bench.step(at(1000), Input::Deadline);
+        bench.hear(PEER, Message::PreVoteReply { term: 1, granted: true });
+        bench.hear(PEER, Message::VoteReply { term: 1, granted: true });
+        for peer in [PEER, DOWN] {
+            bench.hear(peer, Message::AppendAck { term: 1, matched: 1 });
+        }
+        bench.now = at(2000);
+        bench.hear(PEER, Message::HeartbeatAck { term: 1, round: 0, priority: 0 });
+        let without = [DOWN].into_iter().collect();
+        assert_eq!(bench.step(at(2000), Input::Request(Request::GoQuiet { without })), None);
+        bench
+    }
+}
+
+#[test]
+fn who_is_absent_is_no_heir_and_counts_for_no_quorum_quiet_or_woken() {
+    let (mut bench, later) = (Bench::resting_without(), at(9000));
+    bench.hear(PEER, Message::QuietAck { term: 1, index: 1 });
+    for quiet in [true, false] {
+        assert_eq!(bench.core.is_quiet(), quiet);
+        assert!(bench.core.could_lead(later.mono, PEER));
+        assert!(!bench.core.could_lead(later.mono, DOWN), "quiet: {quiet}");
+        assert_eq!(bench.core.quorum_heard(later.mono), 2, "quiet: {quiet}");
+        bench.step(later, Input::Request(Request::Read { context: 1 }));
+    }
+}
+
+/// The host says it once: a leader that rested all the same would not be woken for it.
+#[test]
+fn who_is_back_before_the_group_rests_is_not_left_out() {
+    let mut bench = Bench::resting_without();
+    bench.step(at(2000), Input::Request(Request::PeerUp { peer: DOWN }));
+    bench.hear(PEER, Message::QuietAck { term: 1, index: 1 });
+    assert!(!bench.core.is_quiet());
+}
+
 /// A bounded log lets committed entries go, but not those that a follower is taking.
 #[test]
 fn what_a_follower_takes_stays_in_memory() {
