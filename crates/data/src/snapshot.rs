@@ -86,6 +86,7 @@ impl Db {
         if view.leaving.is_empty() {
             match &mut self.table {
                 Store::Memory(table) if table.is_frozen() => {
+                    out.reserve(max_bytes.min(usize::try_from(table.bytes()).unwrap_or(max_bytes)));
                     table.chunk(max_bytes, &mut |key, kept| {
                         view.write(key, &kept.entry, max_bytes, &mut out);
                     });

@@ -9,10 +9,6 @@ use storage::{
     Weigh,
 };
 
-/// A processor fetches so many bytes at once. Beyond so many lines of a string it reads ahead by itself.
-const LINE: usize = 64;
-const LINES: usize = 6;
-
 /// An entry as it is kept in memory.
 #[derive(Clone, Debug)]
 pub(crate) struct Kept {
@@ -24,6 +20,13 @@ pub(crate) struct Kept {
 impl Weigh for Kept {
     fn weight(&self) -> usize {
         self.entry.weight()
+    }
+
+    fn touch(&self) {
+        match &self.entry.value {
+            Value::String(bytes) => storage::prefetch_shared(bytes),
+            Value::Collection(collection) => storage::prefetch(&**collection),
+        }
     }
 }
 
@@ -58,13 +61,7 @@ impl Store {
     /// These keys will be looked up soon: a hint.
     pub(crate) fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         if let Store::Memory(table) = self {
-            table.touch(keys, |kept| match &kept.entry.value {
-                Value::String(bytes) => {
-                    let lines = bytes.iter().step_by(LINE).take(LINES).chain(bytes.last());
-                    lines.fold(0, |seen, byte| seen ^ byte)
-                }
-                Value::Collection(collection) => collection.touch(),
-            });
+            table.touch(keys);
         }
     }
 

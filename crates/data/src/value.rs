@@ -199,10 +199,3 @@ impl Remains {
         self.twos.free(Remains::STEP);
     }
 }
-
-impl Collection {
-    /// Reads a byte of itself: a hint to the processor that more will be read.
-    pub(crate) fn touch(&self) -> u8 {
-        u8::from(matches!(self, Collection::Hash(_)))
-    }
-}

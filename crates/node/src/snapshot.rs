@@ -24,6 +24,8 @@ const HOLD: u64 = 16 << 20;
 /// Chunks that this node writes for itself are smaller by so much: no round trip goes by between two, and while one is
 /// made nobody is served.
 const OWN_PART: usize = 4;
+/// Unless so many times what the group has logged since the last is more: a view makes its writes dearer.
+const OUTRUN: usize = 4;
 
 /// A frozen view of a group's state, read chunk by chunk.
 #[derive(Clone, Debug)]
@@ -40,6 +42,8 @@ pub(crate) struct View {
     /// The chunk given last, for a follower that did not get it.
     given: Option<Bytes>,
     pub(crate) bytes: u64,
+    /// How long the group's log was at the last chunk for the own log.
+    logged: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -196,10 +200,11 @@ impl Node {
             && group.machine.applied() > 0
     }
 
-    /// The group whose oldest record keeps the log long, if the log is several times what it need be.
+    /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all
+    /// states anew then costs a quarter of what was logged at most.
     fn pinning(&self, floor: u64) -> Option<GroupId> {
         let (state, oldest, id) = self.census.oldest()?;
-        (self.logged - oldest > 4 * floor.max(state)).then_some(id)
+        (self.logged - oldest > (2 * floor).max(4 * state)).then_some(id)
     }
 
     fn freeze(&mut self, id: GroupId, purpose: Purpose) {
@@ -218,7 +223,8 @@ impl Node {
         let plain = matches!(purpose, Purpose::Backup { .. });
         let first = if plain { Bytes::from(header) } else { sealed };
         let (bytes, given) = (first.len() as u64, Some(first));
-        let view = View { mark, purpose, chunks, made: None, next, wanted: None, given, bytes };
+        let (made, wanted, logged) = (None, None, group.raft.log_bytes());
+        let view = View { mark, purpose, chunks, made, next, wanted, given, bytes, logged };
         group.view = Some(Box::new(view));
     }
 
@@ -242,11 +248,13 @@ impl Node {
 
     /// A chunk of our own snapshot is durable: write the next, or the mark after the last.
     pub(crate) fn chunk_durable(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let chunk_bytes = self.config.chunk_bytes / OWN_PART;
         let Some(group) = self.groups.get_mut(&id) else { return };
         let Some(view) = &mut group.view else { return }; // Overtaken by an installed snapshot.
         let Purpose::Write { first } = view.purpose else { return };
         let (seq, index) = (view.chunks.next(), view.mark.index);
+        let before = core::mem::replace(&mut view.logged, group.raft.log_bytes());
+        let (most, since) = (self.config.chunk_bytes, view.logged.saturating_sub(before));
+        let chunk_bytes = since.saturating_mul(OUTRUN).clamp(most / OWN_PART, most);
         let advanced = view.advance(&mut group.machine, chunk_bytes);
         if let Lookup::Missing(_) = advanced {
             view.wanted = Some(seq);

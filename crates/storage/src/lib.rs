@@ -15,6 +15,7 @@
 //! | `log/slots` | segment files: written with zeros ahead of time, recycled when released |
 //! | `table` | [`Table`]: state in the order of a fixed hash; [`hash_of`] |
 //! | `table/memory` | [`MemoryTable`]: the one in memory; `key`: a key as it keeps it |
+//! | `table/prefetch` | [`prefetch`]: memory that will be read soon |
 //! | `table/frozen` | the consistent view of a table that goes on changing |
 //! | `table/ask` | [`Ask`], [`Answer`]: what a table on disk asks of the engine, and hears |
 //! | `table/cached` | [`CachedTable`]: the part of a table on disk that is in memory |
@@ -38,5 +39,6 @@ pub use disk::{Disk, DiskError};
 pub use log::{Damage, GroupMask, Log, LogConfig, LogError, Recovery, Torn};
 pub use table::{
     Answer, Ask, CachedTable, Engine, EngineConfig, EngineError, Lookup, MemoryTable, MissingTable,
-    Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window, hash_of,
+    Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window, hash_of, prefetch,
+    prefetch_shared,
 };

@@ -8,6 +8,7 @@ mod frozen;
 mod key;
 mod memory;
 mod missing;
+mod prefetch;
 mod shared;
 
 pub use ask::{Answer, Ask, Needs, Stretch, TableId, Window};
@@ -15,6 +16,7 @@ pub use cached::{CachedTable, Scanned};
 pub use engine::{Engine, EngineConfig, EngineError};
 pub use memory::MemoryTable;
 pub use missing::MissingTable;
+pub use prefetch::{prefetch, prefetch_shared};
 
 use stdx::Bytes;
 
@@ -28,6 +30,9 @@ pub fn hash_of(key: &[u8]) -> u64 {
 pub trait Weigh {
     /// About how many bytes it holds.
     fn weight(&self) -> usize;
+
+    /// What it keeps elsewhere will be read soon ([`prefetch`]).
+    fn touch(&self) {}
 }
 
 impl Weigh for Vec<u8> {
@@ -75,9 +80,8 @@ pub trait Table: Clone {
     fn get(&self, key: &[u8]) -> Lookup<&Self::Entry>;
     /// The load of `ticket` is done: its keys are ready for a while.
     fn loaded(&mut self, ticket: Ticket);
-    /// These keys will be looked up, all of them, soon: a hint that changes nothing. `value` reads a byte of what an
-    /// entry keeps elsewhere.
-    fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>, value: fn(&Self::Entry) -> u8);
+    /// These keys will be looked up, all of them, soon: a hint that changes nothing.
+    fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>);
     /// Puts an entry under a key; answers what stood there, if it is in memory.
     fn insert(&mut self, key: &[u8], entry: Self::Entry) -> Option<Self::Entry>;
     /// Changes what stands under a key where it stands; `None` if nothing does.

@@ -153,15 +153,15 @@ impl Slots {
     }
 
     /// Recycles released segments, but for those whose size is their own or that are too many. A log grows again by
-    /// about what a snapshot has released: so many are kept, or all of it would be written twice, zeros first. Not many
-    /// more than are `in_use`, though: then it was a keyspace that is gone.
+    /// what snapshots have released, at once or group by group: that is kept, or all of it would be written twice,
+    /// zeros first. Not many more than are `in_use`, though: then it was a keyspace that is gone.
     pub(super) fn give_back<D: Disk>(
         &mut self,
         disk: &mut D,
-        mut released: impl ExactSizeIterator<Item = Segment>,
+        mut released: impl Iterator<Item = Segment>,
         in_use: usize,
     ) -> Result<(), LogError> {
-        self.spares = (released.len() + 1).min(self.ahead + 4 * in_use).max(SPARES.max(self.ahead));
+        self.spares = (self.ahead + 4 * in_use).max(SPARES);
         released.try_for_each(|segment| {
             assert!(!self.ready.contains(&segment.slot), "a slot is ready or in use, never both");
             self.found_unused(disk, segment.slot, segment.size)

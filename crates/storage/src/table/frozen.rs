@@ -60,7 +60,9 @@ impl<E: Clone + Weigh> Frozen<E> {
                 break;
             };
             assert!(hash >= from, "an image of what was visited already");
-            let images = self.images.remove(&hash).unwrap_or_default();
+            map.touch_after(hash);
+            let images = self.images.first_entry().filter(|first| *first.key() == hash);
+            let images = images.map(|first| first.remove()).unwrap_or_default();
             let mut visit = |key: &[u8], entry: &E| {
                 bytes += key.len() + entry.weight();
                 each(key, entry);

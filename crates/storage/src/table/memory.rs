@@ -4,7 +4,7 @@
 
 use super::frozen::Frozen;
 use super::key::Key;
-use super::{Lookup, Table, Ticket, Weigh, hash_of};
+use super::{Lookup, Table, Ticket, Weigh, hash_of, prefetch};
 
 const SHARD_BITS: u32 = 10;
 /// A table with so many keys is spread over the shards.
@@ -218,20 +218,6 @@ impl<E> Map<E> {
         Some(slot)
     }
 
-    /// Reads what looking up each of these will read, one level of the table at a time: the reads of a level need
-    /// nothing of each other, so the processor waits for memory once for all of them, not once for each.
-    fn touch(&self, hashes: &[u64], value: fn(&E) -> u8) {
-        let mut likely = [None; TOUCHED];
-        let mut seen = 0;
-        for (slot, hash) in likely.iter_mut().zip(hashes) {
-            *slot = self.bucket(*hash).and_then(|bucket| bucket.likely(*hash));
-        }
-        let found = &likely[..hashes.len().min(TOUCHED)];
-        seen ^= found.iter().flatten().fold(0, |seen, slot| seen ^ slot.hash as u8);
-        seen ^= found.iter().flatten().fold(0, |seen, slot| seen ^ value(&slot.entry));
-        core::hint::black_box(seen);
-    }
-
     /// The lowest hash in the map that is at least `from`.
     pub(super) fn first_from(&self, from: u64) -> Option<u64> {
         let first = self.shard_of(from);
@@ -270,6 +256,33 @@ impl<E> Map<E> {
 
     pub(super) fn slots(&self) -> impl Iterator<Item = &Slot<E>> {
         self.shards.iter().flat_map(|shard| shard.buckets.iter().flat_map(|bucket| &bucket.slots))
+    }
+}
+
+impl<E: Weigh> Map<E> {
+    /// Asks for what looking up each of these will read, one level of the table at a time: the keys need nothing of
+    /// each other, so the processor waits for memory once a level, not once for each key.
+    fn touch(&self, hashes: &[u64]) {
+        let mut buckets = [None; TOUCHED];
+        for (bucket, hash) in buckets.iter_mut().zip(hashes) {
+            *bucket = self.bucket(*hash).inspect(|bucket| prefetch(*bucket));
+        }
+        let mut slots = [None; TOUCHED];
+        for ((slot, bucket), hash) in slots.iter_mut().zip(buckets).zip(hashes) {
+            *slot = bucket.and_then(|it| it.likely(*hash)).inspect(|slot| prefetch(*slot));
+        }
+        slots[..hashes.len()].iter().flatten().for_each(|slot| slot.entry.touch());
+    }
+
+    /// A walk in order of hash has come to `hash`. At the first key of a bucket it asks for the values of the next,
+    /// and for the slots of the one after that.
+    pub(super) fn touch_after(&self, hash: u64) {
+        let Some(shard) = self.shards.get(self.shard_of(hash)) else { return };
+        let Some([here, next, rest @ ..]) = shard.buckets.get(shard.bucket(hash)..) else { return };
+        if here.slots.first().is_some_and(|first| first.hash == hash) {
+            rest.iter().take(1).for_each(|later| prefetch(&later.slots[..]));
+            next.slots.iter().for_each(|slot| slot.entry.touch());
+        }
     }
 }
 
@@ -328,14 +341,14 @@ impl<E: Clone + Weigh> Table for MemoryTable<E> {
         Lookup::Ready(self.map.slot(hash_of(key), key).map(|slot| &slot.entry))
     }
 
-    fn touch<'a>(&self, mut keys: impl Iterator<Item = &'a [u8]>, value: fn(&E) -> u8) {
+    fn touch<'a>(&self, mut keys: impl Iterator<Item = &'a [u8]>) {
         loop {
             let (mut hashes, mut count) = ([0; TOUCHED], 0);
             for (hash, key) in hashes.iter_mut().zip(keys.by_ref()) {
                 *hash = hash_of(key);
                 count += 1;
             }
-            self.map.touch(&hashes[..count], value);
+            self.map.touch(&hashes[..count]);
             if count < TOUCHED {
                 return;
             }

@@ -82,8 +82,8 @@ impl<T: Table> Table for MissingTable<T> {
         self.warm(ticket.0);
     }
 
-    fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>, value: fn(&T::Entry) -> u8) {
-        self.inner.touch(keys, value);
+    fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+        self.inner.touch(keys);
     }
 
     fn insert(&mut self, key: &[u8], entry: T::Entry) -> Option<T::Entry> {

@@ -123,6 +123,33 @@ fn segments_are_recycled_over_many_generations() {
     assert!(*files.last().unwrap().0 < *"wal-000050", "slots are recycled: {files:?}");
 }
 
+/// As when a small group and a busy one write their snapshots at different times.
+#[test]
+fn what_is_released_in_two_steps_is_used_again() {
+    let mut prng = Prng::new(7);
+    let mut log = Log::open(SimDisk::new(), config(4096)).unwrap().0;
+    let mut write = |log: &mut Log<SimDisk>| {
+        append(log, &mut prng, 100);
+        log.sync().unwrap();
+        while log.maintain().unwrap() {}
+    };
+    for _ in 0..20 {
+        let mut marks = Vec::new();
+        for segments in [7, 9, 11] {
+            while log.segments() < segments {
+                write(&mut log);
+            }
+            marks.push(log.durable());
+        }
+        for mark in &marks[..2] {
+            log.release(*mark);
+            (0..3).for_each(|_| write(&mut log));
+        }
+    }
+    let files = log.disk_mut().list().unwrap();
+    assert!(*files.last().unwrap().0 < *"wal-000016", "files were made anew: {files:?}");
+}
+
 #[test]
 fn a_batch_larger_than_a_segment_has_one_of_its_own() {
     let mut prng = Prng::new(7);

@@ -17,7 +17,8 @@ fn decimal(value: u64, out: &mut Vec<u8>) {
             break;
         }
     }
-    out.extend_from_slice(&digits[at..]);
+    // One by one: a copy would read at once what was just written in pieces, and wait for it.
+    digits[at..].iter().for_each(|digit| out.push(*digit));
 }
 
 /// `<kind><count>\r\n`
