@@ -12,6 +12,10 @@ use crate::{Budget, Model, Operation, Outcome, Violation};
 
 type Op<M> = Operation<<M as Model>::Op, <M as Model>::Result>;
 
+/// Shrinking may take so many steps at least, and at most so many more for each operation.
+const STEPS: u64 = 2_000_000;
+const STEPS_EACH: u64 = 1_000;
+
 /// Shrinks for as long as `budget` lasts. `operations` have no order; `stuck` was in the way when most had a place.
 pub(crate) fn smallest<M: Model>(
     model: &M,
@@ -24,8 +28,9 @@ pub(crate) fn smallest<M: Model>(
     let mut whole = operations.clone();
     whole.sort_by_key(|op| op.invoked);
     let mut kept = up_to::<M>(model, operations, stuck);
-    // The verdict stands; what is left to spend only makes it readable.
-    budget.steps = budget.steps.max(2_000_000);
+    // The verdict stands; what is spent from here on only makes it readable. Without a read a history may be far
+    // harder to judge, and take all that was granted for the verdict.
+    budget.steps = budget.steps.clamp(STEPS, STEPS + STEPS_EACH * total as u64);
     let mut stuck = match check(model, &kept, budget) {
         Found::Nothing { stuck } => stuck,
         // Most had a place on another way than the one that came furthest in time: all of it is needed at first.
