@@ -36,14 +36,16 @@ pub(crate) mod workload;
 
 use super::args::Bench;
 use super::cluster::{Cluster, Disks, Wires};
-use crate::client::Client;
+use crate::client::{Client, text};
 use crate::whole::write_whole;
 use crate::{Failure, out};
 use plan::Plan;
 use progress::Progress;
 use record::Run;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
+use wire::resp::Reply;
 
 pub(crate) fn run(args: &Bench) -> Result<(), Failure> {
     if let [a, b] = args.compare.as_slice() {
@@ -108,11 +110,27 @@ fn reachable(plan: &Plan, names: &[String]) -> Result<(), Failure> {
     let mut first = None;
     for name in names {
         match Client::within(name, plan.password.as_deref(), plan.patience) {
-            Ok(_) => return Ok(()),
+            Ok(mut client) => return declared(plan, &mut client),
             Err(why) => first = first.or(Some(why)),
         }
     }
     first.map_or(Ok(()), Err)
+}
+
+/// Keys of a keyspace that nobody has declared go to `default`: one group would be measured for many. A server that
+/// does not list keyspaces has none to miss.
+fn declared(plan: &Plan, client: &mut Client) -> Result<(), Failure> {
+    if plan.keyspaces == 0 {
+        return Ok(());
+    }
+    let Ok(Reply::Array(listed)) = client.ask(&["KEYSPACE", "LIST"]) else { return Ok(()) };
+    let listed: BTreeSet<String> = listed.iter().map(text).collect();
+    let mut wanted = (0..plan.keyspaces).map(|number| format!("{}{number:04}", plan.prefix));
+    wanted.find(|name| !listed.contains(name)).map_or(Ok(()), |name| {
+        Err(format!(
+            "--keyspaces: {name} is not declared; `atoll keyspace create {name}` does that"
+        ))
+    })
 }
 
 fn compare(a: &Path, b: &Path, html: Option<&Path>) -> Result<(), Failure> {

@@ -1,6 +1,6 @@
 //! Clients that mean harm or do not know better. Afterwards the same process still serves, and rightly.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Process};
 use crate::resp::{Client, command, text};
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -159,4 +159,16 @@ fn bad_input() {
         assert_eq!(cluster.client(node).text("GET piped"), "100000");
     }
     cluster.terminate();
+}
+
+#[test]
+fn no_load_is_spread_over_keyspaces_that_there_are_not() {
+    let cluster = Cluster::start("");
+    assert_eq!(cluster.client(1).text("KEYSPACE CREATE g0000"), "OK");
+    let address = cluster.client_address(1).to_string();
+    let words = ["bench", "--addr", &address, "--prefix", "g", "--keyspaces", "2"];
+    let mut load = Process::start(&words);
+    assert!(!load.ended().success());
+    let said = load.err_to_the_end();
+    assert!(said.contains("--keyspaces: g0001 is not declared"), "{said}");
 }
