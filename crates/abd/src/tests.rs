@@ -12,5 +12,5 @@ mod world;
 
 #[test]
 fn scripts_print_what_they_say() {
-    scripts::check(|| language::Words, 6);
+    scripts::check("testdata", 6, |text| sim::script::run(&language::Words, text, 1));
 }

@@ -159,6 +159,17 @@ pub(crate) enum KeyspaceVerb {
         #[arg(long, conflicts_with = "cancel")]
         dry_run: bool,
     },
+    /// Let another node lead a keyspace, or one of its partitions
+    ///
+    /// It does so when this returns, and goes on until it stops, fails or is slow, whatever the contract's ZONE and
+    /// however many others it leads.
+    Leader {
+        /// Its name, or a partition's
+        name: String,
+        /// A node that has a replica of it
+        #[arg(long, value_name = "NODE")]
+        to: u64,
+    },
     /// Split a range in two at a key while it is served; `show` tells how far it is
     Split(Cut),
     /// Join the two ranges that meet at a key

@@ -31,24 +31,17 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             out::line(format_args!("{}", text(&said)));
             show(&mut client, name)?;
         }
+        KeyspaceVerb::Leader { name, to } => {
+            client.ask(&["KEYSPACE", "LEADER", name, "TO", &to.to_string()])?;
+            out::line(format_args!("node {to} leads {name}"));
+        }
         KeyspaceVerb::Split(it) => cut(&mut client, "SPLIT", it)?,
         KeyspaceVerb::Merge(it) => cut(&mut client, "MERGE", it)?,
         KeyspaceVerb::Place { name, place, dry_run, .. } => {
             let place = place.as_deref().unwrap_or("CANCEL");
             announce(&mut client, &["KEYSPACE", "PLACE", name, place], *dry_run)?;
         }
-        KeyspaceVerb::List => {
-            let Reply::Array(names) = client.ask(&["KEYSPACE", "LIST"])? else {
-                return Err(
-                    "the node answered KEYSPACE LIST with something else than a list".into()
-                );
-            };
-            names.iter().for_each(|name| out::line(format_args!("{}", text(name))));
-            let info = text(&client.ask(&["INFO", "atoll"])?);
-            if let Some(level) = info.lines().find_map(|line| line.strip_prefix("feature_level:")) {
-                out::note(format_args!("feature level of the cluster: {level}"));
-            }
-        }
+        KeyspaceVerb::List => list(&mut client)?,
         KeyspaceVerb::Alter { name, contract, dry_run } => {
             let mut words = vec!["KEYSPACE", "ALTER", name];
             words.extend(contract.iter().flat_map(|clause| clause.split_whitespace()));
@@ -71,6 +64,18 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
         KeyspaceVerb::Show { name } => {
             show(&mut client, name)?;
         }
+    }
+    Ok(())
+}
+
+fn list(client: &mut Client) -> Result<(), Failure> {
+    let Reply::Array(names) = client.ask(&["KEYSPACE", "LIST"])? else {
+        return Err("the node answered KEYSPACE LIST with something else than a list".into());
+    };
+    names.iter().for_each(|name| out::line(format_args!("{}", text(name))));
+    let info = text(&client.ask(&["INFO", "atoll"])?);
+    if let Some(level) = info.lines().find_map(|line| line.strip_prefix("feature_level:")) {
+        out::note(format_args!("feature level of the cluster: {level}"));
     }
     Ok(())
 }

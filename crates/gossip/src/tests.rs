@@ -10,5 +10,5 @@ mod world;
 
 #[test]
 fn scripts_print_what_they_say() {
-    scripts::check(language::Words::default, 8);
+    scripts::check("testdata", 8, |text| sim::script::run(&language::Words::default(), text, 1));
 }

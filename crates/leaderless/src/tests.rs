@@ -17,5 +17,5 @@ mod world;
 
 #[test]
 fn scripts_print_what_they_say() {
-    scripts::check(|| language::Words, 8);
+    scripts::check("testdata", 8, |text| sim::script::run(&language::Words, text, 1));
 }

@@ -322,6 +322,12 @@ impl Group {
         self.is_quarantined() && self.raft.is_leading() && !newer
     }
 
+    /// Whether an input asks this replica to lead what it must not be asked about: it would only fall silent.
+    pub(crate) fn declines(&self, input: &Input<Raft>) -> bool {
+        self.is_quarantined()
+            && matches!(input, Input::Message { message: raft::Message::TimeoutNow { .. }, .. })
+    }
+
     /// Whether this replica leads, and has yet to see that all hold what it holds.
     fn compares(&self) -> bool {
         let Compared { sums, index, .. } = &self.compared;

@@ -28,6 +28,7 @@
 //! | `keyspace` | KEYSPACE, and how a declaration is carried through |
 //! | `nodes` | NODE |
 //! | `alter` | KEYSPACE DROP, KEYSPACE ALTER |
+//! | `moving` | KEYSPACE MOVE, KEYSPACE LEADER |
 //! | `reshard` | KEYSPACE SPLIT, KEYSPACE MERGE, KEYSPACE PLACE |
 //! | `show`, `explain` | KEYSPACE SHOW, KEYSPACE EXPLAIN |
 

@@ -13,7 +13,7 @@ use crate::staging::Staging;
 use alloc::collections::{BTreeSet, VecDeque};
 use protocol::{Effects, Protocol};
 use raft::{Entry, Raft};
-use stdx::{NodeId, Now, Numbered, Position, WallClock};
+use stdx::{Instant, NodeId, Now, Numbered, Position, WallClock};
 use storage::TableId;
 use wire::wire_struct;
 
@@ -55,6 +55,10 @@ pub struct Group {
     pub(crate) compared: Compared,
     /// Whether a backup was made from here: the next one wants what was written since.
     pub(crate) backed_up: bool,
+    /// Whether an operator has said that this replica, which leads, is to.
+    pub(crate) chosen: bool,
+    /// When it heard of its leader, or became it.
+    pub(crate) led_since: Instant,
     /// The node that led last, as far as this one knows.
     pub(crate) led_last: Option<NodeId>,
     pub(crate) elections: u64,
@@ -146,6 +150,8 @@ impl Group {
             kept,
             compared: Compared::default(),
             backed_up: false,
+            chosen: false,
+            led_since: Instant::default(),
             led_last: None,
             elections: 0,
             snapshots: 0,

@@ -43,6 +43,9 @@ impl Node {
             self.timers.set(Timer::Raft(id), None);
             return;
         }
+        if group.declines(&input) {
+            return;
+        }
         let effects = &mut self.effects.0;
         effects.rebase(out.reached());
         // Declarations wait until every node has heard of the catalog's commits.
@@ -134,7 +137,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
-        group.tick = None;
+        (group.tick, group.chosen, group.led_since) = (None, false, now.mono);
         group.rounds = Rounds::default();
         group.forwarded.clear();
         if leading || leader.is_none() {

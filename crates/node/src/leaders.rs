@@ -9,13 +9,16 @@
 //!
 //! Among several the one that leads the fewest is taken. Leadership is handed over by `raft::handover`, to a replica
 //! that has caught up, never while members change; [`MOST`] groups at most in an interval. One that would not go is
-//! left alone for a while, since a group takes no writes while it is handed over.
+//! left alone for a while, since a group takes no writes while it is handed over. An operator's word (`chosen`) goes
+//! before zone and evenness.
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
 //! than a heartbeat's interval and [`TIMES`] as long as at the best half of its peers, for [`SURE`] intervals in a
 //! row; and is so until it was not for [`HEALED`]. If all disks are slow, nobody is. One whose clock is wrong counts as
 //! slow (`clocks`); so does one that is about to be stopped, which hands over all at once ([`Node::resign`]).
+
+mod chosen;
 
 use crate::catalog::CATALOG_GROUP;
 use crate::clocks::Reading;
@@ -161,6 +164,11 @@ impl Node {
         self.config.election.1 * 2
     }
 
+    /// Whether a group has had its leader for less than the longest election timeout.
+    fn is_new_leader(&self, now: Now, group: &Group) -> bool {
+        now.mono.since(group.led_since) < self.config.election.1
+    }
+
     /// Within this time every node tells each other how it fares.
     pub(crate) fn told_within(&self) -> Duration {
         let others = self.cluster.nodes.len().saturating_sub(1);
@@ -227,15 +235,23 @@ impl Node {
                 }
             }
         }
-        let peers = self
-            .leaders
-            .peers
-            .iter()
-            .filter(|(node, _)| self.answers(now, **node) && !self.alive.is_silent(**node));
-        let mut all: BTreeMap<NodeId, Standing> =
-            peers.map(|(node, (_, standing))| (*node, standing.clone())).collect();
+        let mut all = self.able_peers(now);
         all.insert(me, standing);
         self.hand_out(now, all, out);
+    }
+
+    /// Those who could be given a group. A node that is being stopped cannot wait to hear how they fare: in a rolling
+    /// restart it may have begun a moment ago.
+    fn able_peers(&self, now: Now) -> BTreeMap<NodeId, Standing> {
+        let is_hurried = self.leaders.resigned && !self.config.planted.is(Mutant::ResignToNobody);
+        let fares = |node: NodeId| {
+            let told = self.leaders.peers.get(&node).map(|(_, standing)| standing.clone());
+            let will_do = is_hurried && self.alive.understands(node);
+            Some((node, told.or_else(|| will_do.then(Standing::default))?))
+        };
+        let others = self.cluster.nodes.others(self.identity.node).into_iter();
+        let answering = |node: &NodeId| self.answers(now, *node) && !self.alive.is_silent(*node);
+        others.filter(answering).filter_map(fares).collect()
     }
 
     /// This node is about to be stopped. What it leads then has no leader for an election timeout; what it hands over,
@@ -315,6 +331,11 @@ impl Node {
             (core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         let mine = &all[&me];
+        // A new leader may not have heard yet that it was chosen.
+        let stays = group.chosen || self.is_new_leader(now, group);
+        if stays && !mine.slow && !planted.is(Mutant::OverruleOperator) {
+            return None;
+        }
         if fitness(best) != fitness(mine) {
             return (fitness(best) > fitness(mine)).then_some((to, true));
         }

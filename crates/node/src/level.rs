@@ -20,6 +20,7 @@
 //! | 5 | partitions on disk or over quorums are split, merged and placed; long collections go in parts; |
 //! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes; who stays keeps what was on its way |
 //! | 6 | requests of etcd clients; backups of several partitions as of one moment |
+//! | 7 | an operator says who is to lead |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -35,7 +36,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 6;
+pub const LEVEL: u16 = 7;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -126,6 +127,8 @@ pub(crate) const USERS: (u16, &str) = (1, "ACL SETUSER");
 pub(crate) const SETTINGS: (u16, &str) = (1, "CONFIG SET of notify-keyspace-events");
 /// And libraries of functions.
 pub(crate) const FUNCTIONS: (u16, &str) = (1, "FUNCTION");
+/// And who is to lead.
+pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
 pub(crate) const RESTORE: (u16, &str) = (1, "ATOLL RESTORE");
 

@@ -222,6 +222,14 @@ pub enum Operation {
         /// What it hears.
         outcome: Outcome,
     },
+    /// Read only: OK, if a node leads this group. Answered by the leader's node; another hands over, and says
+    /// [`Outcome::Waits`].
+    Lead {
+        /// The node.
+        node: NodeId,
+        /// Whether the gateway has heard that: nobody hands over a second time.
+        begun: bool,
+    },
 }
 
 impl Operation {
@@ -246,7 +254,7 @@ impl Operation {
             Operation::Batch(_) | Operation::BatchFull(_) | Operation::Modified(_) => true,
             Operation::Load(_) | Operation::Loaded | Operation::Export(_) => true,
             Operation::Wait { .. } | Operation::Tally { .. } => true,
-            Operation::Leave { .. } | Operation::Unblock { .. } => false,
+            Operation::Leave { .. } | Operation::Unblock { .. } | Operation::Lead { .. } => false,
             Operation::Survey { .. } | Operation::Names { .. } | Operation::Discard { .. } => false,
             Operation::Give { .. } | Operation::TakeIn { .. } | Operation::Forget { .. } => false,
             Operation::Follow { .. } | Operation::Changes { .. } | Operation::Renew { .. } => false,
@@ -295,6 +303,7 @@ wire_enum!(Operation, version 1 {
     38 => Names { keyspace, slice, at, bytes },
     39 => Discard { epoch, keys, last },
     40 => Tally { keyspace, beside, at },
+    41 => Lead { node, begun },
     60 => Wait { args, over },
     61 => Leave { over },
     62 => Unblock { asker, outcome },

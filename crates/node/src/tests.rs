@@ -27,6 +27,7 @@ mod groups;
 mod handovers;
 mod hostile;
 mod hostile_again;
+mod language;
 mod leaders;
 mod leaving;
 mod levels;

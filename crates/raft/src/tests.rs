@@ -14,7 +14,7 @@ mod world;
 
 #[test]
 fn scripts_print_what_they_say() {
-    scripts::check(|| language::Words, 14);
+    scripts::check("testdata", 14, |text| sim::script::run(&language::Words, text, 1));
 }
 
 #[test]

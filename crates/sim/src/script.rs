@@ -58,6 +58,11 @@ pub trait Language {
 /// Runs a script and answers it with its output made anew.
 pub fn run<L: Language + Clone + 'static>(language: &L, text: &str, seed: u64) -> String {
     let mut script = Script { language: language.clone(), world: None, seed };
+    rewrite(text, |line| script.command(line))
+}
+
+/// A script of any language with its output made anew: what `command` answers to each line.
+pub fn rewrite(text: &str, mut command: impl FnMut(&str) -> String) -> String {
     let (mut made, mut block, mut expected) = (String::new(), String::new(), false);
     for line in text.lines().chain([""]) {
         if expected {
@@ -67,9 +72,7 @@ pub fn run<L: Language + Clone + 'static>(language: &L, text: &str, seed: u64) -
         if line == "----" {
             made.push_str(&block);
             made.push_str("----\n");
-            for command in block.lines() {
-                made.push_str(&script.command(command));
-            }
+            made.extend(block.lines().map(&mut command));
             made.push('\n');
             block.clear();
             expected = true;

@@ -157,6 +157,14 @@ pub enum Mutant {
     HoardLeaders,
     /// node: leadership is passed on although the other leads as many.
     RestlessLeaders,
+    /// node: a leader that an operator has chosen is passed on like any other.
+    OverruleOperator,
+    /// node: an operator hears OK when the handover begins.
+    ChosenTooSoon,
+    /// node: a group is handed over each time that an operator's request is sent again.
+    HandOverAgain,
+    /// node: one that is being stopped hands over only to those who have said how they fare.
+    ResignToNobody,
     /// node: a node never takes itself for slow.
     IgnoreSlowness,
     /// node: leaders stay out of the zone that their keyspace prefers.

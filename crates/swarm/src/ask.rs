@@ -193,6 +193,7 @@ impl crate::judge::Seen {
             | Meaning::Watch
             | Meaning::Declare
             | Meaning::Move
+            | Meaning::Lead
             | Meaning::Cut
             | Meaning::Scan
             | Meaning::Join => {

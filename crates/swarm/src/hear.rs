@@ -124,21 +124,17 @@ impl Run<'_> {
             let expired = text.starts_with("CLUSTERDOWN") || text.starts_with("UNKNOWN");
             self.counters.add("deadlines that expired", u64::from(expired));
         }
+        let mut count = |name| {
+            self.counters.add(name, u64::from(!reply.is_error()));
+            Ok(())
+        };
         let it = &mut self.clients[client];
         let result = match &pending.meaning {
             Meaning::Nothing => return Ok(()),
-            Meaning::Declare => {
-                self.counters.add("keyspaces declared", u64::from(!reply.is_error()));
-                return Ok(());
-            }
-            Meaning::Move => {
-                self.counters.add("moves announced", u64::from(!reply.is_error()));
-                return Ok(());
-            }
-            Meaning::Cut => {
-                self.counters.add("splits and merges announced", u64::from(!reply.is_error()));
-                return Ok(());
-            }
+            Meaning::Declare => return count("keyspaces declared"),
+            Meaning::Move => return count("moves announced"),
+            Meaning::Lead => return count("leaders chosen"),
+            Meaning::Cut => return count("splits and merges announced"),
             Meaning::Scan => {
                 let whole = self.scan.step(reply)?;
                 self.counters.add("whole scans", u64::from(whole));

@@ -29,6 +29,8 @@ pub(crate) enum Meaning {
     Declare,
     /// KEYSPACE MOVE, and what NODE is told.
     Move,
+    /// KEYSPACE LEADER.
+    Lead,
     /// KEYSPACE SPLIT, MERGE and PLACE.
     Cut,
     /// A step of SCAN.
@@ -120,6 +122,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         2 if args.is(0, "SELECT") => Ok(Meaning::Nothing),
         3 if args.is(0, "KEYSPACE") && args.is(1, "CREATE") => Ok(Meaning::Declare),
         4.. if args.is(0, "KEYSPACE") && args.is(1, "MOVE") => Ok(Meaning::Move),
+        5 if args.is(0, "KEYSPACE") && args.is(1, "LEADER") => Ok(Meaning::Lead),
         4.. if args.is(0, "KEYSPACE")
             && ["SPLIT", "MERGE", "PLACE"].iter().any(|it| args.is(1, it)) =>
         {

@@ -1,4 +1,4 @@
-//! What an operator asks: that keyspaces move to other nodes, at any time, whatever else goes wrong.
+//! What an operator asks: that keyspaces move to other nodes, or are led by others, whatever else goes wrong.
 
 use crate::plan::Request;
 use crate::setup::{Draw, Options, Profile, Workload};
@@ -8,6 +8,8 @@ use stdx::{Duration, NodeId, Prng};
 
 /// The operator's number among the clients; even, for who is odd may read from replicas.
 const OPERATOR: u64 = 50;
+/// Another one, so that leaders are chosen while the first waits.
+const CHOOSER: u64 = 58;
 
 /// Whether there is an operator who moves keyspaces: in a world with nodes to spare.
 pub(crate) fn drawn(seed: u64, options: &Options, (profile, nodes): (Profile, &mut u64)) -> bool {
@@ -55,6 +57,20 @@ pub(crate) fn moves(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng) -
             args(&[b"KEYSPACE", b"MOVE", name, b"TO", to.join(",").as_bytes()])
         };
         all.push(Request { at, client: OPERATOR, db: 0, commands: vec![command] });
+        at += prng.span(gap / 4, gap);
+    }
+    all
+}
+
+/// Leaders are chosen from early on to the end, among all nodes, whether they can lead or not.
+pub(crate) fn choices(draw: &Draw, mut prng: Prng) -> Vec<Request> {
+    let gap = Duration::from_millis(prng.range(200, 3_000));
+    let mut all = Vec::new();
+    let mut at = Duration::from_millis(200) + prng.span(Duration::ZERO, gap);
+    while at < draw.setup.length {
+        let node = prng.range(1, draw.setup.world.nodes).to_string();
+        let command = args(&[b"KEYSPACE", b"LEADER", b"default", b"TO", node.as_bytes()]);
+        all.push(Request { at, client: CHOOSER, db: 0, commands: vec![command] });
         at += prng.span(gap / 4, gap);
     }
     all

@@ -5,7 +5,7 @@
 use crate::Workload;
 use crate::cuts::{cuts, scans};
 use crate::joins::joins;
-use crate::moves::moves;
+use crate::moves::{choices, moves};
 use crate::schedule;
 use crate::setup::{Draw, Options, Profile, Setup};
 use crate::workload::Source;
@@ -56,6 +56,7 @@ impl Plan {
         let mut requests = requests(&draw, &prng);
         if draw.moves {
             requests.extend(moves(&draw, &faults, prng.fork(4)));
+            requests.extend(choices(&draw, prng.fork(8)));
             if draw.setup.node.members.len() as u64 != draw.setup.world.nodes {
                 requests.extend(joins(&draw, prng.fork(5)));
             }

@@ -61,7 +61,7 @@ impl fmt::Display for Verdict {
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 /// What a campaign must have met at least once (architecture.md section 6).
-pub const REQUIRED: [&str; 16] = [
+pub const REQUIRED: [&str; 17] = [
     "elections",
     "leader changes under load",
     "uncommitted entries truncated",
@@ -75,6 +75,7 @@ pub const REQUIRED: [&str; 16] = [
     "loads of tables on disk",
     "tables on disk frozen",
     "moves announced",
+    "leaders chosen",
     "replicas deleted",
     "splits and merges announced",
     "whole scans",

@@ -52,7 +52,7 @@ enum Step {
 }
 
 impl Node {
-    /// KEYSPACE CREATE | ALTER | DROP | MOVE | SPLIT | MERGE | PLACE | TOP | LIST | SHOW | EXPLAIN.
+    /// KEYSPACE CREATE | ALTER | DROP | MOVE | LEADER | SPLIT | MERGE | PLACE | TOP | LIST | SHOW | EXPLAIN.
     pub(crate) fn keyspace(
         &mut self,
         now: Now,
@@ -71,6 +71,9 @@ impl Node {
         }
         if args.is(1, "move") && args.len() >= 4 {
             return self.move_keyspace(now, id, args, out);
+        }
+        if args.is(1, "leader") && args.is(3, "to") && args.len() == 5 {
+            return self.choose_leader(now, id, args, out);
         }
         if args.is(1, "drop") && args.len() == 3 {
             return self.drop_keyspace(now, id, args, out);
@@ -93,7 +96,7 @@ impl Node {
             return Err(Reply::err(format!(
                 "ERR usage: {} CREATE name [clause ...] | ALTER name clause ... [DRYRUN] | DROP name | \
                  MOVE name TO node[,node ...] [DRYRUN] | MOVE name CANCEL | SPLIT name AT key | MERGE name AT key | \
-                 PLACE name prefix=partition | TOP | LIST | SHOW name | \
+                 PLACE name prefix=partition | LEADER name TO node | TOP | LIST | SHOW name | \
                  EXPLAIN name [node,node|node ...]",
                 spec.name.to_uppercase()
             )));

@@ -1,9 +1,10 @@
-//! KEYSPACE MOVE: what it would do, whether the keyspace would survive it, and having it done.
+//! KEYSPACE MOVE: what it would do, whether the keyspace would survive it, and having it done. KEYSPACE LEADER.
 
 use super::What;
 use super::keyspace::text;
+use super::spread::Merge;
 use crate::api::ConnId;
-use crate::catalog::{CATALOG_GROUP, Change, Planned};
+use crate::catalog::{CATALOG_GROUP, Change, Partition, Planned};
 use crate::proposal::Operation;
 use crate::state::Node;
 use protocol::Effects;
@@ -36,6 +37,36 @@ impl Node {
         Ok(())
     }
 
+    /// LEADER name TO node: of one partition, or of all, each by itself.
+    pub(super) fn choose_leader(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        args: Args,
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
+        let (name, node) = (text(args.get(2)), node(&text(args.get(4)))?);
+        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::LEADER)), out)? else {
+            return Ok(());
+        };
+        let named = self.catalog().named(&name).filter(|(keyspace, _)| keyspace.active);
+        let (keyspace, one) = named.ok_or(Reply::err(format!("ERR no such keyspace: {name}")))?;
+        if crate::quorum::is_leaderless(keyspace.contract.replication) {
+            return Err(Reply::err(format!(
+                "ERR keyspace {name} is over quorums: nobody leads it"
+            )));
+        }
+        let part = |it: &Partition| match it.replica_on(node) {
+            Some(_) => Ok((it.group, Vec::new(), Operation::Lead { node, begun: false })),
+            None => Err(Reply::err(format!("ERR node {node} has no replica of {}", it.name))),
+        };
+        let partitions = one.map_or(&keyspace.partitions[..], core::slice::from_ref);
+        let parts = partitions.iter().map(part).collect::<Result<_, _>>()?;
+        self.wait(now, id, What::Spread(Merge::AllOk, None), vec![args]);
+        self.send_parts(now, id, false, parts, out);
+        Ok(())
+    }
+
     /// The answer to DRYRUN.
     pub(super) fn show_planned(&mut self, id: ConnId, planned: &[Planned]) {
         let rows = planned.iter().map(|it| self.planned_row(it)).collect();
@@ -62,11 +93,12 @@ fn moved(args: &Args) -> Result<(Change, bool), Reply> {
         return Err(Reply::err(usage));
     }
     let words: Vec<String> = nodes.map(|at| text(args.get(at))).collect();
-    let node = |word: &str| {
-        let number = word.trim().parse().ok().filter(|number| *number > 0);
-        let wrong = || Reply::err(format!("ERR `{word}` is no node: expected a number such as 2"));
-        number.map(NodeId).ok_or_else(wrong)
-    };
     let nodes = words.join(",").split(',').map(node).collect::<Result<Vec<NodeId>, Reply>>()?;
     Ok((Change::Move { name, nodes }, preview))
+}
+
+fn node(word: &str) -> Result<NodeId, Reply> {
+    let number = word.trim().parse().ok().filter(|number| *number > 0);
+    let wrong = || Reply::err(format!("ERR `{word}` is no node: expected a number such as 2"));
+    number.map(NodeId).ok_or_else(wrong)
 }

@@ -296,6 +296,13 @@ impl Node {
             self.redirect(now, number, leader, out);
             return;
         }
+        if outcome == Outcome::Waits
+            && let Some(Op { operation: Operation::Lead { begun, .. }, .. }) =
+                self.gateway.ops.get_mut(&number)
+        {
+            *begun = true; // The next leader, or the retry, asks how it has ended.
+            return;
+        }
         let answered = self.gateway.take_answered(now, number, outcome);
         let Some((op, outcome)) = answered else {
             // Before, or given up; or it waits.

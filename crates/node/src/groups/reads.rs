@@ -158,6 +158,11 @@ impl Node {
             self.answer_read(now, id, asker, outcome, out);
             return;
         }
+        if let Operation::Lead { node, begun } = read.body.operation {
+            let read = group.reads.remove(&context).expect("just seen");
+            let outcome = self.lead_at(now, id, (node, begun), out);
+            return self.answer_read(now, id, read.asker, outcome, out);
+        }
         if let Operation::Export(export) = &read.body.operation {
             let (asker, export) = (read.asker, export.clone());
             group.reads.remove(&context);

@@ -226,3 +226,27 @@ fn a_replica_in_quarantine_writes_no_snapshot_of_its_own_to_the_end() {
     assert_eq!((trio.told(n, DIVERGED), trio.told(n, REBUILT)), (1, 1));
     assert_eq!(trio.run(n, 1, &["SET b 2", "GET b"]), "+OK $1 2");
 }
+
+#[test]
+fn a_replica_in_quarantine_does_not_take_over() {
+    let mut trio = Trio::with(256 << 10, plant(2, Mutant::SkipCommand));
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    writes(&mut trio, 40);
+    let term = |trio: &Trio| trio.nodes[0].0.core().group(DEFAULT_GROUP).unwrap().raft.term();
+    // It asks in vain for the state to be rebuilt from.
+    let pass = |trio: &mut Trio, millis| {
+        for _ in 0..millis {
+            trio.mail
+                .retain(|(from, _, it)| from.0 != 2 || !matches!(it.content, Content::Read { .. }));
+            trio.turn();
+        }
+    };
+    pass(&mut trio, PERIOD.as_millis() + 1_000);
+    assert_eq!((trio.told(1, DIVERGED), trio.told(1, REBUILT)), (1, 0));
+    let before = term(&trio);
+    trio.commands(2, 1, &["KEYSPACE LEADER default TO 2"]);
+    pass(&mut trio, 1_500);
+    let (_, _, said) = trio.replies.last().unwrap();
+    assert!(said.ends_with("it was asked to take over, in vain; node 1 does"), "{said}");
+    assert_eq!(term(&trio), before);
+}

@@ -190,6 +190,7 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ),
         ("renew", Operation::Renew { epoch, time, chunk: bytes("chunk"), gone: vec![bytes("k")] }),
         ("survey", Operation::Survey { keyspace: keyspace(), slice: Some(range()) }),
+        ("lead", Operation::Lead { node: NodeId(2), begun: true }),
         ("take in", Operation::TakeIn { epoch, time, chunk: bytes("chunk") }),
         ("forget", Operation::Forget { epoch, keyspace: keyspace(), slice: range(), at: 7 }),
         ("names", Operation::Names { keyspace: keyspace(), slice: range(), at: 7, bytes: 9 }),

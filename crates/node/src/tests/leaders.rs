@@ -11,9 +11,9 @@ const SECOND: u64 = 1_000;
 
 /// Nodes that crash and come back, with disks of any speed.
 pub(super) struct Cluster {
-    nodes: Vec<Option<(Host<Node>, Log<SimDisk>)>>,
-    down: Vec<Option<SimDisk>>,
-    configure: Box<dyn Fn(u64) -> Config>,
+    pub(super) nodes: Vec<Option<(Host<Node>, Log<SimDisk>)>>,
+    pub(super) down: Vec<Option<SimDisk>>,
+    pub(super) configure: Box<dyn Fn(u64) -> Config>,
     mail: VecDeque<(NodeId, NodeId, Packet)>,
     /// The write under way at each node, and when it ends.
     writes: Vec<Option<(u64, Batch)>>,
@@ -31,6 +31,8 @@ pub(super) struct Cluster {
     pub(super) heard: Vec<String>,
     /// How many messages of consensus were sent.
     pub(super) messages: usize,
+    /// What nodes have told their operators.
+    pub(super) told: Vec<(usize, Output)>,
 }
 
 impl Cluster {
@@ -50,6 +52,7 @@ impl Cluster {
             cut: None,
             heard: vec![String::new(); size],
             messages: 0,
+            told: Vec::new(),
         };
         (0..size).for_each(|n| cluster.start(n));
         cluster
@@ -114,6 +117,9 @@ impl Cluster {
                     Action::Output(Output::Reply { answered, bytes, .. }) => {
                         self.answers += answered;
                         self.heard[n].push_str(&String::from_utf8_lossy(&bytes));
+                    }
+                    Action::Output(told @ (Output::Event(_) | Output::Stop(_))) => {
+                        self.told.push((n, told));
                     }
                     Action::Output(_) => {}
                 }

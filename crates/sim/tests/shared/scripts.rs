@@ -3,16 +3,14 @@
 #![expect(clippy::disallowed_methods, reason = "UPDATE=1 is the one switch of these tests")]
 
 use std::path::Path;
+use std::string::String;
 use std::vec::Vec;
 use std::{env, fs, println};
 
-/// Runs every script of this crate, each in words of its own; there are at least so many.
+/// Runs every script in this folder of the crate; there are at least so many.
 #[expect(clippy::print_stdout, reason = "the output that differs is the message")]
-pub(super) fn check<L>(language: impl Fn() -> L, least: usize)
-where
-    L: sim::script::Language + Clone + 'static,
-{
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata");
+pub(super) fn check(folder: &str, least: usize, run: impl Fn(&str) -> String) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let mut scripts: Vec<_> = fs::read_dir(folder)
         .expect("testdata")
         .map(|entry| entry.expect("an entry").path())
@@ -23,7 +21,7 @@ where
     let mut differ = Vec::new();
     for path in scripts {
         let text = fs::read_to_string(&path).expect("a script");
-        let made = sim::script::run(&language(), &text, 1);
+        let made = run(&text);
         if made == text {
             continue;
         }

@@ -97,7 +97,13 @@ fn keyspaces_move_under_faults() {
         assert!(report.verdict.is_ok(), "seed {seed}: {}", report.verdict);
         counters.merge(&report.counters);
     }
-    for name in ["moves announced", "replicas created", "replicas deleted", "snapshots installed"] {
+    for name in [
+        "moves announced",
+        "leaders chosen",
+        "replicas created",
+        "replicas deleted",
+        "snapshots installed",
+    ] {
         assert!(counters.get(name) > 0, "{name} never happened, so it was not tested");
     }
 }

@@ -1,7 +1,8 @@
 //! What survives a restart, and what a node refuses to start with.
 
-use crate::cluster::{Cluster, Process, free_port};
+use crate::cluster::{Cluster, PATIENCE, Process, free_port};
 use crate::resp::text;
+use std::time::Instant;
 use wire::resp::Reply;
 
 #[test]
@@ -109,9 +110,19 @@ fn refuses_what_it_cannot_serve() {
 #[test]
 fn a_leader_that_is_stopped_hands_over_first() {
     let mut cluster = Cluster::start("");
-    // Nobody is an heir before it has said how it fares, and nothing shows when that is: until it was so once.
-    for _ in 0..20 {
-        let leader = cluster.leader();
+    // It waits for its heir for 600 ms of real time, which a busy machine may take from it.
+    for _ in 0..3 {
+        let leader = cluster.leader() % 3 + 1;
+        let (to, address) = (leader.to_string(), cluster.client_address(1).to_string());
+        let until = Instant::now() + PATIENCE;
+        loop {
+            let words = ["keyspace", "--addr", &address, "leader", "default", "--to", &to];
+            let mut atoll = Process::start(&words);
+            if atoll.ended().success() {
+                break;
+            }
+            assert!(Instant::now() < until, "{}", atoll.last_words());
+        }
         assert_eq!(cluster.client(leader).text("SET a 1"), "OK");
         let process = cluster.process(leader);
         process.signal("-TERM");

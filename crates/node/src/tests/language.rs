@@ -1,0 +1,201 @@
+//! Stories of whole nodes, in `testdata/scripts`: what an operator does and sees. Files have the form of
+//! [`sim::script`]; messages take a millisecond, and nothing is lost but by a command.
+//!
+//! | command | what it does |
+//! | --- | --- |
+//! | `nodes 3` | founds a cluster; then `zones=eu,us,us`, `level=0`, `skips=2` (that node loses commands) |
+//! | `ask 1 SET a 1` | a command to node 1, until it is answered |
+//! | `send 1 SET a 1`, `heard 1` | the same without waiting; what the node has answered since |
+//! | `terms` | in which term each partition is: a handover or an election begins the next |
+//! | `wait 300`, `write 300 a` | so many milliseconds pass; with an `INCR` of a key every ten, through node 1 |
+//! | `crash 2`, `resign 2` | its power fails; it hears SIGTERM |
+//! | `start 2` | on its own disk; or `empty`, on its `copy`, with `level=6` |
+//! | `copy 2` | takes a copy of its disk |
+//! | `disk 2 200` | its writes take so many milliseconds |
+//! | `isolate 2`, `heal` | nothing comes from it or gets to it; all hear each other |
+//! | `leaders`, `replicas` | who truly leads each partition; whether all its replicas hold the same |
+
+#[path = "../../../sim/tests/shared/scripts.rs"]
+mod files;
+
+use super::leaders::Cluster;
+use super::*;
+use crate::{CATALOG_GROUP, Event};
+use alloc::collections::BTreeSet;
+use core::str::FromStr;
+use stdx::Mutant;
+
+#[derive(Default)]
+struct Story {
+    cluster: Option<Cluster>,
+    copy: Option<SimDisk>,
+    planted: Planted,
+    /// The words after `nodes 3`.
+    options: Vec<String>,
+}
+
+fn number<T: FromStr>(word: &str) -> T {
+    word.parse().unwrap_or_else(|_| panic!("`{word}` is no number"))
+}
+
+/// Where a node stands among those of a cluster.
+fn place(word: &str) -> usize {
+    number::<usize>(word) - 1
+}
+
+/// Of several options of one name the first counts.
+fn configure(count: u64, options: Vec<String>, planted: Planted) -> impl Fn(u64) -> Config {
+    move |n| {
+        let option = |name| options.iter().find_map(|it| it.strip_prefix(name));
+        let zone = option("zones=").and_then(|all| all.split(',').nth(n as usize - 1));
+        let skips = option("skips=").map(number) == Some(n);
+        Config {
+            members: (1..=count).map(|n| Member { node: NodeId(n), address: address(n) }).collect(),
+            zone: zone.unwrap_or_default().into(),
+            level: option("level=").map_or(crate::LEVEL, number),
+            planted: if skips { Planted::one(Mutant::SkipCommand) } else { planted },
+            misses: (0, 1),
+            ..config(n)
+        }
+    }
+}
+
+impl Story {
+    fn run(text: &str, planted: Planted) -> String {
+        let mut story = Story { planted, ..Story::default() };
+        sim::script::rewrite(text, |line| {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            let shown = story.act(&words).into_iter().chain(story.told());
+            shown.map(|line| line + "\n").collect()
+        })
+    }
+
+    fn act(&mut self, words: &[&str]) -> Vec<String> {
+        let strings = |words: &[&str]| words.iter().map(ToString::to_string).collect::<Vec<_>>();
+        if let ["nodes", count, options @ ..] = words {
+            self.options = strings(options);
+            let configure = configure(number(count), strings(options), self.planted);
+            self.cluster = Some(Cluster::new(number(count), configure));
+            return Vec::new();
+        }
+        let Some(cluster) = &mut self.cluster else { return Vec::new() };
+        match words {
+            ["#", ..] => {}
+            ["ask", n, command @ ..] => return vec![cluster.answer(place(n), &command.join(" "))],
+            ["send", n, command @ ..] => {
+                cluster.heard[place(n)].clear();
+                cluster.ask(place(n), &command.join(" "));
+            }
+            ["heard", n] => return vec![cluster.answers(place(n))],
+            ["wait", millis] => cluster.pass(number(millis)),
+            ["write", millis, key] => (0..number::<u64>(millis) / 10).for_each(|_| {
+                cluster.run(0, &format!("INCR {key}"));
+                cluster.pass(10);
+            }),
+            ["crash", n] => cluster.crash(place(n)),
+            ["resign", n] => cluster.running(place(n)).0.request(Request::Resign).unwrap(),
+            ["copy", n] => self.copy = Some(cluster.running(place(n)).1.disk().clone()),
+            ["start", n, how @ ..] => {
+                match how {
+                    ["empty"] => cluster.down[place(n)] = Some(SimDisk::default()),
+                    ["copy"] => cluster.down[place(n)] = self.copy.clone(),
+                    _ => {}
+                }
+                let options = [strings(how), self.options.clone()].concat();
+                cluster.configure =
+                    Box::new(configure(cluster.nodes.len() as u64, options, self.planted));
+                cluster.start(place(n));
+            }
+            ["disk", n, millis] => cluster.delays[place(n)] = number(millis),
+            ["isolate", n] => {
+                let (one, all) = (NodeId(number(n)), (1..=cluster.nodes.len() as u64).map(NodeId));
+                cluster.sides = vec![[one].into(), all.filter(|it| *it != one).collect()];
+            }
+            ["heal"] => cluster.sides.clear(),
+            ["leaders"] => return vec![cluster.each_partition(Cluster::led)],
+            ["terms"] => return vec![cluster.each_partition(Cluster::term)],
+            ["replicas"] => return vec![cluster.each_partition(Cluster::compared)],
+            _ => panic!("no such command: {words:?}"),
+        }
+        Vec::new()
+    }
+
+    /// What nodes have said since that an operator must not miss.
+    fn told(&mut self) -> Vec<String> {
+        let told = self.cluster.iter_mut().flat_map(|cluster| cluster.told.drain(..));
+        let line = |(n, told)| {
+            let text = match told {
+                Output::Stop(reason) => format!("stops: {reason}"),
+                Output::Event(Event::PeerRefused { peer, .. }) => format!("refuses node {peer}"),
+                Output::Event(Event::Diverged { keyspace, .. }) => format!("{keyspace} differs"),
+                Output::Event(Event::Rebuilt { keyspace, .. }) => format!("{keyspace} is rebuilt"),
+                _ => return None,
+            };
+            Some(format!("node {}: {text}", n + 1))
+        };
+        told.filter_map(line).collect()
+    }
+}
+
+impl Cluster {
+    fn running(&mut self, n: usize) -> &mut (Host<Node>, Log<SimDisk>) {
+        self.nodes[n].as_mut().expect("it runs")
+    }
+
+    fn cores(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().flatten().map(|(host, _)| host.core())
+    }
+
+    fn answer(&mut self, n: usize, line: &str) -> String {
+        self.heard[n].clear();
+        self.run(n, line);
+        format!("{line}: {}", self.answers(n))
+    }
+
+    fn answers(&self, n: usize) -> String {
+        self.heard[n].replace("\r\n", " ").trim_end().into()
+    }
+
+    fn each_partition(&self, say: fn(&Cluster, crate::GroupId) -> String) -> String {
+        let newest = self.cores().map(Node::catalog).max_by_key(|catalog| catalog.epoch);
+        let all = newest.expect("one runs").partitions().map(|(_, partition)| partition);
+        let all = all.filter(|it| it.group != CATALOG_GROUP);
+        all.map(|it| format!("{} {}", it.name, say(self, it.group))).collect::<Vec<_>>().join(", ")
+    }
+
+    fn led(&self, group: crate::GroupId) -> String {
+        self.leaders().get(&group).map_or("is not led".into(), |n| format!("at {}", n + 1))
+    }
+
+    fn term(&self, group: crate::GroupId) -> String {
+        let terms = self.cores().filter_map(|node| node.group(group)).map(|it| it.raft.term());
+        format!("in term {}", terms.max().unwrap_or(0))
+    }
+
+    fn compared(&self, group: crate::GroupId) -> String {
+        let replicas = self.cores().filter_map(|node| node.group(group));
+        let states: BTreeSet<u64> = replicas.map(|it| it.machine.digest()).collect();
+        if states.len() == 1 { "is the same on all" } else { "differs" }.into()
+    }
+}
+
+#[test]
+fn scripts_print_what_they_say() {
+    files::check("testdata/scripts", 10, |text| Story::run(text, Planted::NONE));
+}
+
+#[test]
+fn a_planted_bug_changes_the_story() {
+    for (mutant, text) in [
+        (Mutant::OverruleOperator, include_str!("../../testdata/scripts/chosen_leader.txt")),
+        (Mutant::ChosenTooSoon, include_str!("../../testdata/scripts/chosen_fails.txt")),
+        (Mutant::HandOverAgain, include_str!("../../testdata/scripts/chosen_once.txt")),
+        (Mutant::ResignToNobody, include_str!("../../testdata/scripts/rolling_restart.txt")),
+        (Mutant::HoardLeaders, include_str!("../../testdata/scripts/even_leaders.txt")),
+        (Mutant::IgnoreZone, include_str!("../../testdata/scripts/zones.txt")),
+        (Mutant::IgnoreSlowness, include_str!("../../testdata/scripts/slow_node.txt")),
+        (Mutant::HearRestored, include_str!("../../testdata/scripts/lost_disk.txt")),
+    ] {
+        assert_ne!(Story::run(text, Planted::one(mutant)), text, "{mutant:?} goes unnoticed");
+    }
+}
