@@ -17,7 +17,7 @@
 //! | `nodes`, `invitation` | nodes that come and go: the register followed; how a newcomer begins |
 //! | `liveness` | who answers, by the gossip of all |
 //! | `peers` | who is alive, for groups without anything to do |
-//! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node |
+//! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node; or as an operator says |
 //! | `census` | what is known of all groups without a look at each |
 //! | `group`, `groups` | a replica: consensus core, state machine, reads; how they are driven |
 //! | `answers` | gateways that ask them, and what they hear |

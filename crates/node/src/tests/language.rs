@@ -181,7 +181,7 @@ impl Cluster {
 
 #[test]
 fn scripts_print_what_they_say() {
-    files::check("testdata/scripts", 10, |text| Story::run(text, Planted::NONE));
+    files::check("testdata/scripts", 11, |text| Story::run(text, Planted::NONE));
 }
 
 #[test]
