@@ -28,6 +28,7 @@ struct Arguments {
     quorums: bool,
     contracts: bool,
     members: bool,
+    witnesses: bool,
     worker: Option<(u64, u64, u64)>,
     seed: Option<u64>,
     /// No seed is begun after so long.
@@ -43,7 +44,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
     if let Some(seed) = arguments.seed {
         return match arguments.worlds() {
             Worlds::Quorums => replay_quorums(seed),
-            worlds => replay(seed, worlds.options()),
+            worlds => replay(seed, worlds.options(seed)),
         };
     }
     let commit = output(&context.root, "git", &["rev-parse", "--short", "HEAD"])?;
@@ -114,6 +115,7 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
             "--quorums" => arguments.quorums = true,
             "--contracts" => arguments.contracts = true,
             "--members" => arguments.members = true,
+            "--witnesses" => arguments.witnesses = true,
             "--seed" => arguments.seed = Some(number(&value()?)?),
             "--minutes" => arguments.minutes = Some(number(&value()?)?),
             "--worker" => {
@@ -125,7 +127,7 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
             other => {
                 return Err(format!(
                     "no argument `{other}`; known: --seeds FROM..TO, --jobs N, --minutes N, --mutants, \
-                     --quorums, --contracts, --members, --seed N"
+                     --quorums, --contracts, --members, --witnesses, --seed N"
                 ));
             }
         }
@@ -140,6 +142,8 @@ enum Worlds {
     Drawn,
     /// Nodes that come and go, keyspaces that move, partitions that are split and merged: all in each seed.
     Members,
+    /// One replica of each partition of `default` is a witness; even seeds are as `Members`, odd ones as drawn.
+    Witnesses,
     /// Keyspaces over quorums.
     Quorums,
 }
@@ -149,6 +153,7 @@ impl Arguments {
         match (self.quorums, self.members) {
             (true, _) => Worlds::Quorums,
             (false, true) => Worlds::Members,
+            (false, false) if self.witnesses => Worlds::Witnesses,
             (false, false) => Worlds::Drawn,
         }
     }
@@ -159,13 +164,22 @@ impl Worlds {
         match self {
             Worlds::Drawn => None,
             Worlds::Members => Some("--members"),
+            Worlds::Witnesses => Some("--witnesses"),
             Worlds::Quorums => Some("--quorums"),
         }
     }
 
-    fn options(self) -> Options {
-        let always = (self == Worlds::Members).then_some(true);
-        Options { moves: always, joins: always, cuts: always, ..Options::default() }
+    fn options(self, seed: u64) -> Options {
+        let witness_replica = self == Worlds::Witnesses;
+        let always =
+            (self == Worlds::Members || witness_replica && seed.is_multiple_of(2)).then_some(true);
+        Options {
+            moves: always,
+            joins: always,
+            cuts: always,
+            witness_replica,
+            ..Options::default()
+        }
     }
 
     /// What must have happened, else it was not tested.
@@ -173,6 +187,9 @@ impl Worlds {
         match self {
             Worlds::Drawn => REQUIRED.to_vec(),
             Worlds::Members => [&REQUIRED[..], &MEMBERS].concat(),
+            Worlds::Witnesses => {
+                [&REQUIRED[..], &MEMBERS, &["elections won by a witness"]].concat()
+            }
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }
     }
@@ -201,7 +218,7 @@ fn worker((from, to, step): (u64, u64, u64), worlds: Worlds) {
         println!("BEGIN\t{seed}");
         let (verdict, counted) = match worlds {
             Worlds::Quorums => judged_quorums(seed),
-            _ => judged(seed, worlds.options()),
+            _ => judged(seed, worlds.options(seed)),
         };
         println!("END\t{seed}\t{}\t{counted}", verdict.replace(['\n', '\t'], " "));
         seed += step;

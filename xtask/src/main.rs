@@ -42,7 +42,7 @@ const COMMANDS: &[Command] = &[
     },
     Command {
         name: "campaign",
-        about: "swarm seeds: --seeds FROM..TO, --jobs N, --mutants, --members, --contracts; --seed N replays one",
+        about: "swarm seeds: --seeds FROM..TO, --jobs N, --mutants, --members, --witnesses, --contracts; --seed N",
         run: campaign::run,
     },
     Command {

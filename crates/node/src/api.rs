@@ -161,6 +161,13 @@ pub enum Event {
         /// Where it was seen.
         index: u64,
     },
+    /// A witness takes no more entries: the node is at its ceiling of memory, and others lack what it keeps.
+    WitnessFull {
+        /// The keyspace.
+        keyspace: String,
+        /// How much it keeps.
+        bytes: u64,
+    },
     /// The digest kept of a table was not that of its entries: it has been made anew from them.
     SumWrong {
         /// The keyspace.

@@ -26,6 +26,7 @@ mod preflight;
 mod reshard;
 mod shared;
 mod users;
+mod witness;
 
 pub(crate) use beside::Beside;
 pub(crate) use change::Change;
@@ -38,6 +39,7 @@ pub(crate) use reshard::Stray;
 pub(crate) use reshard::own;
 pub use reshard::{Cut, Handover, Reshard};
 pub(crate) use shared::{NOTIFY, Shared};
+pub(crate) use witness::witness_zone;
 
 /// At most this many partitions of all keyspaces; each costs a group on three nodes, and a few hundred bytes in each
 /// node's `Base`.
@@ -225,6 +227,9 @@ impl Catalog {
         if usize::from(n) > there {
             return Changed::Refused(format!("N={n}: the cluster has {there} nodes"));
         }
+        if let Err(why) = self.admit_witness(&contract, n.into(), &self.nodes) {
+            return Changed::Refused(why);
+        }
         self.epoch += 1;
         self.refusals.remove(name);
         self.add(name, contract, false);
@@ -340,6 +345,7 @@ impl Catalog {
         let serves = |name: &String| self.keyspaces.get(name).is_none_or(|it| it.active);
         assert!(!self.dropping.iter().any(serves), "dropped, and served");
         self.check_moves();
+        self.check_witnesses();
         self.check_nodes();
     }
 }

@@ -7,7 +7,7 @@
 //! reads, proposes nothing, gives no snapshot or backup, and does not keep leading; it still votes and
 //! acknowledges, since its log is not in doubt. It fetches the state from the leader as a backup does
 //! (`backup`), applies what its own log holds after that, and is a replica as any again. If no sum has a
-//! majority, nobody is believed: an event says so, and the operator decides.
+//! majority, nobody is believed: an event says so, and the operator decides. A witness has no sum, and does not count.
 //!
 //! Meanwhile a scan in slices, of some groups in each period, compares the sum with the entries themselves, so that a
 //! sum that is wrong, or entries that changed under it, do not stay hidden.
@@ -102,8 +102,7 @@ impl Node {
         }
         group.compared.index = index;
         group.compared.sums = [(me, group.machine.sum())].into();
-        let members: Vec<NodeId> =
-            group.info.keyspace.members.iter().map(|(_, node)| *node).collect();
+        let members: Vec<NodeId> = group.full_nodes().collect();
         for node in members.into_iter().filter(|node| *node != me) {
             // Early: it asks about committed state.
             out.send_early(node, self.packet(Content::Compare { group: id, index }));
@@ -149,7 +148,7 @@ impl Node {
     ) {
         let me = self.identity.node;
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let members = group.info.keyspace.members.len();
+        let members = group.full_nodes().count();
         let known = group.info.keyspace.replica_on(from).is_some();
         if !group.raft.is_leading() || group.compared.index != index || !known {
             return;
@@ -331,9 +330,10 @@ impl Group {
     /// Whether this replica leads, and has yet to see that all hold what it holds.
     fn compares(&self) -> bool {
         let Compared { sums, index, .. } = &self.compared;
-        let all = sums.len() == self.info.keyspace.members.len();
+        let all = sums.len() == self.full_nodes().count();
         let equal = sums.values().all(|sum| Some(sum) == sums.values().next());
-        self.raft.is_leading() && !(*index == self.machine.applied() && all && equal)
+        let serves = self.raft.is_leading() && !self.info.is_witness();
+        serves && !(*index == self.machine.applied() && all && equal)
     }
 
     /// Whether this replica must not be read from.

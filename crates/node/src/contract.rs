@@ -71,6 +71,8 @@ pub struct Contract {
     pub faults: Faults,
     /// ZONE: where the leader should live, if that matters.
     pub zone: Option<String>,
+    /// WITNESS: one of raft's N replicas has a vote and a log but no keys. In which zone; empty if in any.
+    pub witness: Option<String>,
 }
 
 /// The models of protocols.md section 2, strongest first.
@@ -335,6 +337,7 @@ impl Contract {
             conflict: None,
             faults: Faults::Crash,
             zone: None,
+            witness: None,
         }
     }
 
@@ -399,6 +402,13 @@ impl Contract {
             }
             _ if n == 1 => warnings.push("N=1 is a single copy: its loss loses the data".into()),
             _ => {}
+        }
+        if self.witness.is_some() {
+            warnings.push(format!(
+                "{} replicas hold the keys; while too few of them are up to be a majority, the witness keeps \
+                 all that is written in memory, and its node its whole log on disk",
+                n.saturating_sub(1)
+            ));
         }
         if self.conflict == Some(Conflict::Lww) {
             warnings.push("lww drops concurrent writes by clock; what was lost is counted".into());

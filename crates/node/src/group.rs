@@ -57,9 +57,11 @@ pub struct Group {
     pub(crate) backed_up: bool,
     /// Whether an operator has said that this replica, which leads, is to.
     pub(crate) chosen: bool,
+    /// Whether the operator has heard that this replica, a witness, has no room.
+    pub(crate) told_full: bool,
     /// When it heard of its leader, or became it.
     pub(crate) led_since: Instant,
-    /// The node that led last, as far as this one knows.
+    /// The node that led last and was no witness, as far as this one knows.
     pub(crate) led_last: Option<NodeId>,
     pub(crate) elections: u64,
     pub(crate) snapshots: u64,
@@ -151,6 +153,7 @@ impl Group {
             compared: Compared::default(),
             backed_up: false,
             chosen: false,
+            told_full: false,
             led_since: Instant::default(),
             led_last: None,
             elections: 0,
@@ -165,6 +168,13 @@ impl Group {
     /// The oldest record this group still needs.
     pub(crate) fn oldest_record(&self) -> Position {
         self.raft.oldest_record().map_or(self.kept.first, |at| at.min(self.kept.first))
+    }
+
+    /// Where a snapshot of its state would end.
+    pub(crate) fn applied_mark(&self) -> raft::Mark {
+        let index = self.machine.applied();
+        let configuration = self.raft.configuration_at(index).clone();
+        raft::Mark { index, term: self.applied_term, configuration }
     }
 
     /// The node that leads, if known.

@@ -155,7 +155,9 @@ impl Node {
         let (keyspace, is_lost) = (group.info.keyspace.name.clone(), leader.is_none());
         let leader = leader.and_then(|replica| group.info.keyspace.node_of(replica));
         let before = group.led_last;
-        group.led_last = leader.or(before);
+        // A witness has no clients that wait, and dismisses nobody's.
+        let serves = |node: &NodeId| group.full_nodes().any(|it| it == *node);
+        group.led_last = leader.filter(serves).or(before);
         Node::event(out, Event::Leader { keyspace, term, leader });
         self.watch_expiry(now, id);
         if is_lost {
@@ -271,7 +273,7 @@ impl Node {
             }
             let Some(entry) = group.queue.pop_front() else { break };
             bytes += entry.bytes();
-            let Kind::Command(payload) = &entry.kind else {
+            let (Kind::Command(payload), false) = (&entry.kind, group.info.is_witness()) else {
                 group.machine.skip(entry.index);
                 group.applied_term = entry.term;
                 applied = true;

@@ -21,6 +21,7 @@
 //! | | DBSIZE and RANDOMKEY meanwhile; another N spares silent nodes; who stays keeps what was on its way |
 //! | 6 | requests of etcd clients; backups of several partitions as of one moment |
 //! | 7 | an operator says who is to lead |
+//! | 8 | witnesses |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -36,7 +37,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 7;
+pub const LEVEL: u16 = 8;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -51,6 +52,9 @@ pub(crate) fn heard(group: GroupId) -> Option<u16> {
 
 /// The level that a contract needs in a cluster of `members` nodes, and the words that need it.
 pub(crate) fn needed(contract: &Contract, members: u16) -> Option<(u16, &'static str)> {
+    if contract.witness.is_some() {
+        return Some((8, "WITNESS"));
+    }
     if contract.reads == Reads::Repaired {
         return Some((3, "READS repaired"));
     }

@@ -31,6 +31,7 @@
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
 //! | `snapshot`, `staging` | written and sent, received; which records may go |
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
+//! | `witness` | a replica with a vote and a log, and no keys |
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |
@@ -100,6 +101,7 @@ mod tables;
 mod tests;
 mod throttle;
 mod user;
+mod witness;
 
 pub use api::{
     Address, ClientsConfig, Config, ConnId, Detector, Event, Member, Neighbours, Output,

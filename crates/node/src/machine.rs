@@ -157,6 +157,12 @@ impl Machine {
         self.applied = index;
     }
 
+    /// Nothing was to do up to `index`: for a witness.
+    pub(crate) fn skip_to(&mut self, index: u64) {
+        assert_eq!(self.applied, 0, "a state that has begun");
+        self.applied = index;
+    }
+
     /// Applies the entry at `index`.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Outcome {
         self.play(index, proposal, None)

@@ -178,16 +178,16 @@ impl Node {
 
     /// Where it was so declared, who has been silent for too long leaves, as if somebody had said so: one at a time,
     /// and only if what it holds can go elsewhere. If it comes back it is fenced, like any other that was struck out.
+    /// A second one leaves only if the first cannot without that.
     fn give_up_lost(&mut self, now: Now) -> Option<Change> {
         let patience = self.config.replace_after?;
         let me = self.identity.node;
-        if self.catalog().register().leaving().next().is_some() {
-            return None;
-        }
+        let is_alone = self.catalog().register().leaving().next().is_none();
         let members: Vec<NodeId> = self.catalog().nodes().to_vec();
         let lost = members.into_iter().find(|node| {
             *node != me
                 && self.silence(now, *node) >= patience
+                && (is_alone || self.catalog().holds_up_leaving(*node))
                 && self.catalog().indispensable(*node, None).is_ok()
                 && self.movable(now, *node).is_ok()
         });

@@ -124,6 +124,12 @@ fn validate(config: &Config) -> Result<(), OpenError> {
     {
         return fail(format!("the contract of `default`: {error}"));
     }
+    if let Some(zone) = config.default_contract.as_ref().and_then(crate::catalog::witness_zone) {
+        return fail(format!(
+            "the contract of `default`: WITNESS={zone}: founders do not know each other's zones yet; say WITNESS, \
+             and the last of its nodes is the one"
+        ));
+    }
     if ids.len() > 7 {
         return fail(format!("{} founding members: more than 7 are not built yet", ids.len()));
     }
@@ -143,7 +149,7 @@ pub fn open<D: Disk>(
     start(Log::open(disk, log).map_err(OpenError::Log)?, config, now, rng, None, &mut |_, _| {})
 }
 
-/// As [`open`], for one who has opened the log; `witness` is shown each record that it holds. With the
+/// As [`open`], for one who has opened the log; `onlooker` is shown each record that it holds. With the
 /// `engine` that the node will have, snapshots of tables on disk need not fit into memory.
 pub fn start<D: Disk>(
     (mut log, recovery): (Log<D>, Recovery),
@@ -151,7 +157,7 @@ pub fn start<D: Disk>(
     now: Now,
     mut rng: Prng,
     mut engine: Option<&mut Engine<'_>>,
-    witness: &mut dyn FnMut(Position, &Record),
+    onlooker: &mut dyn FnMut(Position, &Record),
 ) -> Result<Opened<D>, OpenError> {
     validate(&config)?;
     for damage in &recovery.damage {
@@ -163,7 +169,7 @@ pub fn start<D: Disk>(
     let forgotten = u64::from(config.planted.is(Mutant::ForgetLastRecord));
     let (end, mut records) = (Position(recovery.next.0.saturating_sub(forgotten)), Vec::new());
     read(&mut log, |(at, record)| {
-        witness(at, &record);
+        onlooker(at, &record);
         if at < end && (records.is_empty() || outlines(&record)) {
             records.push((at, record));
         }

@@ -67,7 +67,8 @@ impl Node {
     /// How many bytes of a partition are here; none if it has no replica here.
     pub(crate) fn bytes_of(&self, partition: &Partition) -> Option<u64> {
         partition.replica_on(self.identity.node)?;
-        let log = self.groups.get(&partition.group).map(|group| group.machine.bytes());
+        let full = self.groups.get(&partition.group).filter(|group| !group.info.is_witness());
+        let log = full.map(|group| group.machine.bytes());
         log.or_else(|| self.quorum_bytes(partition.group))
     }
 

@@ -247,6 +247,7 @@ impl Node {
             lease: info.keyspace.contract.lease(),
             first: info.group > DEFAULT_GROUP
                 && info.keyspace.members.first().is_some_and(|(id, _)| *id == info.replica),
+            witnesses: info.keyspace.contract.witnesses(),
             planted: self.config.planted,
             ..raft::Config::new(info.replica, voters)
         }
@@ -299,7 +300,7 @@ impl Node {
 
 /// `serial` tells the tables of a group apart.
 fn empty_db(config: &Config, info: &Replica, serial: u64) -> Db {
-    let mut db = match info.keyspace.contract.table {
+    let mut db = match info.table() {
         TableKind::Memory => {
             let (part, whole) = config.misses;
             let prng = &mut Prng::new(serial ^ info.group);

@@ -211,9 +211,7 @@ impl Node {
         let chunk_bytes = self.config.chunk_bytes;
         let group = self.groups.get_mut(&id).expect("frozen groups exist");
         assert!(group.view.is_none(), "two views of one group");
-        let index = group.machine.applied();
-        let configuration = group.raft.configuration_at(index).clone();
-        let mark = Mark { index, term: group.applied_term, configuration };
+        let mark = group.applied_mark();
         let header = group.machine.freeze();
         // A table on disk has yet to read its first chunk, but it has one if it has a key.
         let empty = group.machine.keys().is_none_or(|keys| keys.db.is_empty());
@@ -337,10 +335,18 @@ impl Node {
     ) {
         let chunk_bytes = self.config.chunk_bytes;
         let purpose = Purpose::Send { to, transfer };
+        let Some(group) = self.groups.get(&id) else { return }; // Damaged while it waited.
+        if seq == 0 && group.raft.term_at(group.machine.applied()).is_none() {
+            // The log does not reach back to the state. The core would refuse it and ask again at once, for ever.
+            return;
+        }
+        if group.raft.is_witness(to) {
+            return self.send_mark(now, id, (to, transfer), out);
+        }
         if self.must_wait(now, id, (to, transfer, seq)) {
             return;
         }
-        let Some(group) = self.groups.get_mut(&id) else { return }; // Damaged while it waited.
+        let group = self.groups.get_mut(&id).expect("just seen");
         if group.is_quarantined() {
             return;
         }

@@ -93,15 +93,22 @@ impl Node {
         &mut self,
         now: Now,
         from: NodeId,
-        (group, sender, to, message): (GroupId, NodeId, NodeId, raft::Message),
+        (group, sender, to, mut message): (GroupId, NodeId, NodeId, raft::Message),
         out: &mut Effects<Node>,
     ) {
         let Some(held) = self.groups.get(&group) else { return }; // Not created here yet, or damaged.
         let member = held.info.keyspace.node_of(sender) == Some(from);
         let expected = member && held.info.replica == to;
         let expected = expected && !self.would_swamp(group, &message);
-        if expected && !self.unsealed(from, group, &message, out) {
+        let is_witness = held.info.is_witness();
+        if !expected || is_witness && self.has_no_room(group, &mut message, out) {
+            return;
+        }
+        if !self.unsealed(from, group, &message, out) {
             self.drive(now, group, Input::Message { from: sender, message }, out);
+        }
+        if is_witness {
+            self.weigh(group);
         }
     }
 

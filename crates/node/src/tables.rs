@@ -25,8 +25,8 @@ use wire::resp::Reply;
 const AHEAD: usize = 256;
 /// ... and how many keys at most.
 const KEYS_AHEAD: usize = 1024;
-/// A follower may always be so many bytes ahead of its engine.
-const LEAST_BACKLOG: u64 = 256 << 10;
+/// A follower may always be so many bytes ahead of its engine, and a witness of the others.
+pub(crate) const LEAST_BACKLOG: u64 = 256 << 10;
 /// Every table has this much memory, however many there are.
 const LEAST_CACHE: u64 = 16 << 10;
 
@@ -179,7 +179,7 @@ impl Node {
     /// A group is there, or has another state: its table is tended from now on.
     pub(crate) fn tend_from_now(&mut self, id: GroupId) {
         let group = &self.groups[&id];
-        if group.info.keyspace.contract.table == TableKind::Disk {
+        if group.info.table() == TableKind::Disk {
             self.on_disk.insert(id);
         }
         self.weigh(id);
@@ -189,7 +189,8 @@ impl Node {
     pub(crate) fn weigh(&mut self, id: GroupId) {
         let group = self.groups.get_mut(&id).expect("only groups that are here are weighed");
         self.census.weigh(id, group);
-        let before = core::mem::replace(&mut group.weight, group.machine.in_memory());
+        let log = if group.info.is_witness() { group.raft.bytes_in_memory() as u64 } else { 0 };
+        let before = core::mem::replace(&mut group.weight, group.machine.in_memory() + log);
         self.used = self.used - before + group.weight;
     }
 

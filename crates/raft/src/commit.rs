@@ -9,8 +9,9 @@ impl Raft {
     /// Commits what a majority of each half of the voters holds on disk, if it is of this term. An entry of an
     /// earlier term on a majority can still be replaced (figure 8); it is committed by one of this term above it.
     pub(crate) fn try_commit(&mut self, now: Instant, out: &mut Effects<Raft>) {
+        self.note_stored(now);
         let Role::Leader(leader) = &self.role else { return };
-        let held = self.held(leader);
+        let held = self.commit_for(self.config.id, self.held(leader));
         let own_term = self.log.term_at(held) == Some(self.term)
             || self.config.planted.is(Mutant::CommitEarlierTerm);
         assert!(held <= self.log.last().index, "a majority is ahead of its leader");
@@ -56,7 +57,8 @@ impl Raft {
     /// Has a follower told that has nothing on its way and nothing to come, by a heartbeat that is sooner due for it;
     /// for others the next AppendEntries says it. A message for each commit would cost as much as the entry.
     pub(crate) fn tell_commit_soon(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
-        let (commit, last, within) = (self.commit, self.log.last().index, self.config.tell_within);
+        let (last, within) = (self.log.last().index, self.config.tell_within);
+        let commit = self.commit_for(peer, self.commit);
         let Ok(leader) = self.leader_mut() else { return };
         let progress = &leader.followers[&peer];
         if progress.matched < last || progress.told == commit {
@@ -71,7 +73,7 @@ impl Raft {
 
     /// Tells a follower what is committed of all that it is known to match.
     pub(crate) fn tell_commit(&mut self, peer: NodeId, out: &mut Effects<Raft>) {
-        let (term, commit) = (self.term, self.commit);
+        let (term, commit) = (self.term, self.commit_for(peer, self.commit));
         let Ok(leader) = self.leader_mut() else { return };
         let Some(progress) = leader.followers.get_mut(&peer) else { return }; // Removed since it asked.
         assert!(progress.told <= commit, "a follower was told what is not committed");

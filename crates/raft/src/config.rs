@@ -47,6 +47,9 @@ pub struct Config {
     /// In a group that never had a leader this replica stands at once, so that it need not wait for an election
     /// timeout. At most one of a group; if the others are not there yet, or it dies, they stand as ever.
     pub first: bool,
+    /// Which replicas are witnesses, if any are: the same answer everywhere and for ever. At most one votes. Its host
+    /// applies nothing, and a snapshot for it or of it has a mark and no state.
+    pub witnesses: Option<fn(NodeId) -> bool>,
     /// A named bug, for tests.
     pub planted: Planted,
 }
@@ -79,6 +82,7 @@ impl Config {
             max_reads: 65_536,
             priority: 0,
             first: false,
+            witnesses: None,
             planted: Planted::NONE,
         }
     }

@@ -36,6 +36,7 @@ fn renamed(ids: &NodeSet, names: &Renaming) -> NodeSet {
 
 fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
     (3u8, leader.own, leader.noop, leader.transfers).hash(into);
+    (leader.forgettable.stored, leader.forgettable.skipped).hash(into);
     (renamed(&leader.thrift.quickest, names), renamed(&leader.thrift.spared, names)).hash(into);
     if let Some(handover) = &leader.handover {
         (names.of(handover.to), handover.told, handover.leaves).hash(into);

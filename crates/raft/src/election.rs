@@ -4,6 +4,7 @@ use crate::lease::Lease;
 use crate::state::{Flow, Leader, Progress, Reader, Reads, Role};
 use crate::step::Handled;
 use crate::thrift::Thrift;
+use crate::witness::Forgettable;
 use crate::{Ignored, Kind, LogId, Message, Output, Raft, Record};
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
@@ -75,7 +76,8 @@ impl Raft {
         assert!(!self.is_leading(), "a leader does not stand");
         self.heard = None;
         self.arm_election(now);
-        if !self.may_stand() {
+        let idles = self.is_a_witness() && self.config.planted.is(Mutant::WitnessNeverStands);
+        if !self.may_stand() || idles {
             // A learner, or removed. It only forgets a leader that is silent.
             self.role = Role::Follower { leader: None, incoming: None };
             return;
@@ -100,7 +102,7 @@ impl Raft {
     /// configuration to say. This log may not hold yet the entry that made this replica a voter, and the group may
     /// need it for its next leader (section 4.1).
     pub(crate) fn on_pre_vote(
-        &self,
+        &mut self,
         now: Instant,
         from: NodeId,
         term: u64,
@@ -109,6 +111,9 @@ impl Raft {
     ) -> Handled {
         if self.leader_is_alive(now) {
             return Err(Ignored::LeaderAlive);
+        }
+        if last < self.log.last() {
+            self.stand_in_for(now, from);
         }
         let granted = term > self.term && last >= self.log.last();
         let term = if granted { term } else { self.term };
@@ -228,6 +233,7 @@ impl Raft {
             reads: Reads::default(),
             lease: Lease::default(),
             thrift: Thrift::default(),
+            forgettable: Forgettable::default(),
             transfers: 0,
             handover: None,
         });

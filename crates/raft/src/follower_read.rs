@@ -59,11 +59,12 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) -> Handled {
         let limit = self.config.max_reads;
+        let is_witness = self.is_a_witness() && !self.config.planted.is(Mutant::WitnessServes);
         assert!(!self.is_leading() || self.questions.asked.1.is_empty(), "a leader that asks");
         let questions = &mut self.questions;
         let full = questions.asked.1.len() + questions.waiting.len() >= limit;
         let follows = matches!(self.role, Role::Follower { leader: Some(_), .. });
-        if !follows || full {
+        if !follows || full || is_witness {
             return self.on_read(now, context, out); // Which refuses, if this replica does not lead.
         }
         questions.waiting.push(context);

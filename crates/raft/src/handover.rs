@@ -1,9 +1,9 @@
 //! Leadership transfer: section 3.10. The leader takes no more proposals, brings the target's log up to its own end,
 //! and tells it to stand at once. The target's Vote says so, or the others would refuse it for their leader's sake.
 //!
-//! Three roads lead here: the host asks for it ([`crate::Request::Transfer`]), this replica should not lead (its host
-//! says so, or its configuration has removed it: it then stops leading in any case), and a voter of a higher priority
-//! has caught up.
+//! Four roads lead here: the host asks for it ([`crate::Request::Transfer`]), this replica should not lead (its host
+//! says so, or its configuration has removed it: it then stops leading in any case), a voter of a higher priority
+//! has caught up, and this replica is a witness (`witness`).
 
 use crate::state::{Flow, Handover, Progress, Role};
 use crate::step::Handled;
@@ -27,11 +27,16 @@ impl Raft {
         if leader.handover.is_some() {
             return Err(Ignored::Duplicate);
         }
-        if to == self.config.id || !self.configuration().voters.contains(to) {
+        if !self.is_heir(to) {
             return Err(Ignored::NotAVoter);
         }
         self.begin_handover(now, to, false, out);
         Ok(())
+    }
+
+    /// Whether leadership may go to `id` at all.
+    pub(crate) fn is_heir(&self, id: NodeId) -> bool {
+        id != self.config.id && self.voters().contains(id) && !self.is_witness(id)
     }
 
     /// Whether this leader is about to let another lead.
@@ -44,10 +49,9 @@ impl Raft {
     pub fn could_lead(&self, now: Instant, to: NodeId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let open = leader.handover.is_none() && self.commit >= leader.noop && self.is_settled();
-        let voter = to != self.config.id && self.voters().contains(to);
         // Who is quiet holds all there is.
         let level = self.is_quiet() || self.is_caught_up(now, to);
-        open && voter && level && !self.is_absent(to)
+        open && self.is_heir(to) && level && !self.is_absent(to)
     }
 
     pub(crate) fn on_step_down(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {
@@ -78,9 +82,8 @@ impl Raft {
     /// The voter to lead instead: one that answers and whose log is nearest to this one's, by priority first.
     fn best_heir(&self, now: Instant) -> Option<NodeId> {
         let Role::Leader(leader) = &self.role else { return None };
-        let voters = &self.configuration().voters;
         let able = |(id, progress): &(&NodeId, &Progress)| {
-            voters.contains(**id)
+            self.is_heir(**id)
                 && matches!(progress.flow, Flow::Replicate { .. })
                 && self.caught_up(progress, now)
         };
@@ -88,7 +91,13 @@ impl Raft {
         heirs.max_by_key(|(id, p)| (p.priority, p.matched, Reverse(**id))).map(|(id, _)| *id)
     }
 
-    fn begin_handover(&mut self, now: Instant, to: NodeId, leaves: bool, out: &mut Effects<Raft>) {
+    pub(crate) fn begin_handover(
+        &mut self,
+        now: Instant,
+        to: NodeId,
+        leaves: bool,
+        out: &mut Effects<Raft>,
+    ) {
         let until = now + self.config.election.0;
         let Ok(leader) = self.leader_mut() else { return };
         assert!(leader.handover.is_none(), "two handovers at once");

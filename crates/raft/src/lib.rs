@@ -20,6 +20,7 @@
 //! | 6.4 | reads at followers | `follower_read` |
 //! | 6.4.1 | leases: reads that ask nobody | `lease` |
 //! | | groups without anything to do | `quiet` |
+//! | | witnesses: a vote and a log, no state | `witness` |
 //! | | what a replica is told when it starts | `config` |
 //! | 5 | compaction and snapshots in chunks | `snapshot` |
 //! | 3.8 | what is on disk, and coming back from it | `recover` |
@@ -66,6 +67,7 @@ mod snapshot;
 mod state;
 mod step;
 mod thrift;
+mod witness;
 
 #[cfg(test)]
 mod tests;

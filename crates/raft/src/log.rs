@@ -81,6 +81,10 @@ impl Log {
         self.bytes_after + self.bytes_gone
     }
 
+    pub(crate) fn bytes_in_memory(&self) -> usize {
+        self.bytes_behind + self.bytes_after
+    }
+
     pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter()
     }
@@ -178,7 +182,7 @@ impl Log {
         const AT_ONCE: usize = 1 << 14;
         for _ in 0..AT_ONCE {
             let Some(first) = self.entries.front().map(|entry| entry.index) else { break };
-            let crowded = self.bytes_behind + self.bytes_after > room.all && first <= room.upto;
+            let crowded = self.bytes_in_memory() > room.all && first <= room.upto;
             if self.bytes_behind <= room.behind && !crowded {
                 break;
             }

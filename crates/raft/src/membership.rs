@@ -110,6 +110,9 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) -> Handled {
         if let Err(reason) = self.admit_change(now, &voters, &learners) {
+            if reason == Refusal::NotStored {
+                self.wait_for_voters(now);
+            }
             // Early: a refusal promises nothing.
             out.output_early(Output::ChangeRefused { context, reason });
             return Err(Ignored::ChangeRefused);
@@ -138,7 +141,7 @@ impl Raft {
         if let Some(both) = voters.iter().find(|id| learners.contains(*id)) {
             return Err(Refusal::VoterAndLearner(both));
         }
-        if leader.handover.is_some() {
+        if leader.handover.is_some() || self.is_a_witness() {
             return Err(Refusal::HandingOver);
         }
         if self.commit < leader.noop {
@@ -151,9 +154,15 @@ impl Raft {
         if in_force.voters == *voters && in_force.learners == *learners {
             return Err(Refusal::Unchanged);
         }
-        let slow = |id: &NodeId| !in_force.voters.contains(*id) && !self.is_caught_up(now, *id);
+        // A witness that lags might need a snapshot just when it cannot be given one (`witness`, rule 2).
+        let is_tried =
+            |id| !in_force.voters.contains(id) || self.is_witness(id) && in_force.voters != *voters;
+        let slow = |id: &NodeId| is_tried(*id) && !self.is_caught_up(now, *id);
         if let Some(id) = voters.iter().find(slow) {
             return Err(Refusal::NotCaughtUp(id));
+        }
+        if !self.would_store(leader, voters) {
+            return Err(Refusal::NotStored);
         }
         let heard = self.heard_lately(now);
         let served = voters.overlap(&heard) >= quorum::majority(voters.len());

@@ -391,10 +391,12 @@ pub enum Refusal {
     Underway,
     /// It is handing leadership over.
     HandingOver,
-    /// A new voter must be a learner that has caught up (section 4.2.1): this one is not.
+    /// A new voter must be a learner that has caught up (section 4.2.1), and a witness must have: this one has not.
     NotCaughtUp(NodeId),
     /// Half of the new voters or more are not heard, this one among them: nothing would ever be committed again.
     Silent(NodeId),
+    /// Without their witness the new voters are no majority that holds what it may have forgotten; or they have two.
+    NotStored,
     /// Somebody must vote.
     NoVoters,
     /// A voter and a learner at once.
@@ -413,6 +415,7 @@ impl core::fmt::Display for Refusal {
             Refusal::HandingOver => write!(f, "it is handing over"),
             Refusal::NotCaughtUp(id) => write!(f, "{id} is no learner that has caught up"),
             Refusal::Silent(id) => write!(f, "{id} is silent, and so would be the majority"),
+            Refusal::NotStored => write!(f, "too few would hold what a witness has forgotten"),
             Refusal::NoVoters => write!(f, "nobody would vote"),
             Refusal::VoterAndLearner(id) => write!(f, "{id} is a voter and a learner"),
             Refusal::Unchanged => write!(f, "the members are these"),

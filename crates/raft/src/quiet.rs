@@ -231,10 +231,11 @@ impl Raft {
         let (last, patience) = (self.log.last().index, self.config.election);
         let settled = |leader: &Leader| {
             let reads = leader.reads.asked.is_empty() && leader.reads.waiting.is_empty();
-            let caught_up = leader.present().all(|(_, progress)| {
+            let caught_up = leader.present().all(|(id, progress)| {
                 let level =
                     progress.matched == last && matches!(progress.flow, Flow::Replicate { .. });
-                level && now.since(progress.heard) < patience.0
+                // `Quiet` commits all there is.
+                level && self.commit_for(id, last) == last && now.since(progress.heard) < patience.0
             });
             // Whoever is wanted more as a leader is handed leadership first.
             let priority = self.priority(now);
@@ -315,6 +316,7 @@ impl Raft {
         let promised = self.heard.map_or(now, |heard| heard + from);
         self.arm_election(now);
         self.deadline = now.max(promised) + self.prng.span(Duration::ZERO, to - from);
+        self.deadline = self.deadline + self.reluctance();
         assert!(!self.rest.quiet, "a follower without a deadline and without a leader");
         Ok(())
     }

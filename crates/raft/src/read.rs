@@ -17,18 +17,25 @@ impl Raft {
             return Ok(());
         }
         // Early: a refusal promises nothing.
-        out.output_early(Output::ReadRefused { context, leader: self.leader() });
-        if self.is_leading() { Err(Ignored::TooMany) } else { Err(Ignored::WrongRole) }
+        out.output_early(Output::ReadRefused { context, leader: self.served_by() });
+        if self.is_leading() && !self.is_a_witness() {
+            Err(Ignored::TooMany)
+        } else {
+            Err(Ignored::WrongRole)
+        }
     }
 
-    /// Answers a read under the lease, or queues it for a round. False if this replica does not lead, or has too
-    /// many of them.
+    /// Answers a read under the lease, or queues it for a round. False if this replica does not lead, is a
+    /// witness, or has too many of them.
     pub(crate) fn admit_read(
         &mut self,
         now: Instant,
         reader: Reader,
         out: &mut Effects<Raft>,
     ) -> bool {
+        if self.is_a_witness() && !self.config.planted.is(Mutant::WitnessServes) {
+            return false;
+        }
         let (limit, commit) = (self.config.max_reads, self.commit);
         let leased = self.commit_is_current() && self.lease_holds(now);
         let unproven = self.config.planted.is(Mutant::ReadWithoutQuorum);
@@ -102,6 +109,7 @@ impl Raft {
         let mut latest: Vec<_> = followers.map(|(id, progress)| (progress.heard, *id)).collect();
         latest.sort_unstable_by(|a, b| b.cmp(a));
         latest.truncate(protocol::quorum::majority(in_force.voters.len()) - 1);
+        latest.sort_unstable_by_key(|(_, id)| *id);
         latest.into_iter().map(|(_, id)| id).collect()
     }
 
@@ -112,7 +120,7 @@ impl Raft {
 
     /// One round of heartbeats; reads that wait ride on it.
     fn round(&mut self, now: Instant, asked: &[NodeId], out: &mut Effects<Raft>) {
-        let (term, commit, current) = (self.term, self.commit, self.commit_is_current());
+        let (commit, current) = (self.commit, self.commit_is_current());
         let Role::Leader(leader) = &mut self.role else { return };
         leader.reads.round += 1;
         let round = leader.reads.round;
@@ -121,7 +129,10 @@ impl Raft {
             let reads = core::mem::take(&mut leader.reads.waiting);
             leader.reads.asked.push_back((round, commit, reads));
         }
-        for (peer, progress) in leader.followers.iter_mut().filter(|(id, _)| asked.contains(id)) {
+        for peer in asked {
+            let (term, commit) = (self.term, self.commit_for(*peer, commit));
+            let followers = &mut self.leader_mut().expect("just seen").followers;
+            let progress = followers.get_mut(peer).expect("a follower for each peer");
             // No further than the follower is known to match: what it holds beyond may not be the same.
             let commit = commit.min(progress.matched);
             progress.told = progress.told.max(commit);
@@ -206,8 +217,10 @@ impl Raft {
         if !self.reached(&self.heard_lately(now)) || self.leads_without_disk(now) {
             return self.step_down(now, out);
         }
+        self.note_stored(now);
         self.give_up_handover(now, out);
         self.advance_change(now, out);
+        self.pass_on(now, out);
         self.prefer(now, out);
         if !self.is_leading() {
             return;

@@ -36,9 +36,9 @@ impl Raft {
         payloads: Vec<Bytes>,
         out: &mut Effects<Raft>,
     ) -> Handled {
-        if !self.is_leading() {
+        if !self.is_leading() || self.is_a_witness() {
             // Early: a refusal promises nothing; no entry was appended and none will be.
-            out.output_early(Output::Refused { context, leader: self.leader() });
+            out.output_early(Output::Refused { context, leader: self.served_by() });
             return Err(Ignored::WrongRole);
         }
         if let Role::Leader(Leader { handover: Some(Handover { to, .. }), .. }) = &self.role {
@@ -104,7 +104,7 @@ impl Raft {
     /// Sends `peer` whatever its flow allows, unless it is spared.
     pub(crate) fn feed(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
         let last = self.log.last().index;
-        let limit = self.config.max_inflight;
+        let (limit, commit) = (self.config.max_inflight, self.commit_for(peer, self.commit));
         while let Role::Leader(leader) = &mut self.role
             && !leader.thrift.spared.contains(peer)
         {
@@ -125,9 +125,9 @@ impl Raft {
             };
             let entries = self.log.from(next, self.config.max_append_bytes);
             progress.sent(next, &entries, now);
-            progress.told = self.commit.min(next - 1 + entries.len() as u64);
+            progress.told = commit.min(next - 1 + entries.len() as u64);
             let prev = LogId { term: prev_term, index: next - 1 };
-            let (term, commit) = (self.term, self.commit);
+            let term = self.term;
             // Early: a leader that crashes and forgets these entries contradicts nobody; followers count
             // by their own disks, and its term was durable before it was elected.
             out.send_early(peer, Message::Append { term, prev, entries, commit });
@@ -163,6 +163,7 @@ impl Raft {
             self.feed(from, now, out);
             self.tell_commit_soon(from, now, out);
             self.hand_over(out);
+            self.pass_on(now, out);
         }
         Ok(())
     }

@@ -35,7 +35,9 @@ impl Raft {
         };
         let followers = self.leads().into_iter().flat_map(|leader| leader.followers.values());
         let upto = followers.filter_map(|it| needed(it)).fold(self.commit, u64::min);
-        Room { behind: self.config.keep_bytes, all: self.config.hold_bytes, upto }
+        // What a witness knows to be committed, nobody needs from it.
+        let all = if self.is_a_witness() { 0 } else { self.config.hold_bytes };
+        Room { behind: self.config.keep_bytes, all, upto }
     }
 
     /// The host's snapshot reaches up to `mark`: the entries up to it can go.
@@ -68,10 +70,16 @@ impl Raft {
 
     /// The entries `peer` needs are gone: asks the host for the first chunk of a snapshot.
     pub(crate) fn start_transfer(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
+        let (has_none, next) = (self.is_a_witness(), self.log.base().index + 1);
         let Ok(leader) = self.leader_mut() else { return };
+        let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
+        if has_none {
+            // The search for where the logs agree skips whole terms: it may have gone too far.
+            progress.flow = Flow::Probe { next, asked: Some(now) };
+            return;
+        }
         leader.transfers += 1;
         let id = leader.transfers;
-        let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
         let transfer = Transfer { id, mark: None, seq: 0, chunk: None, sent: now, tries: 0 };
         progress.flow = Flow::Snapshot(transfer);
         // Early: it asks the host for committed state.
@@ -88,6 +96,9 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) -> Handled {
         let (base, commit, term) = (self.log.base().index, self.commit, self.term);
+        if mark.index <= commit && !self.lets_skip(to, &mark) {
+            return Err(Ignored::UselessMark); // The host is asked again, and may have a later one then.
+        }
         let progress = self.leader_mut()?.followers.get_mut(&to).ok_or(Ignored::NotAMember)?;
         let transfer = progress.transfer(id)?;
         if transfer.seq != seq || transfer.chunk.is_some() {
@@ -192,10 +203,10 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) -> Handled {
         self.follow(now, from)?;
-        let (term, commit) = (self.term, self.commit);
+        let term = self.term;
         if self.is_past(&mark) {
             // Never backwards. What is committed here is in the leader's log as well.
-            out.send(from, Message::AppendAck { term, matched: commit });
+            out.send(from, Message::AppendAck { term, matched: self.commit.max(mark.index) });
             return Err(Ignored::UselessMark);
         }
         if mark.term > term || !mark.configuration.is_valid() {
@@ -232,7 +243,8 @@ impl Raft {
     }
 
     fn is_past(&self, mark: &Mark) -> bool {
-        mark.index <= self.commit && !self.config.planted.is(Mutant::InstallOverNewer)
+        let is_old = mark.index <= self.commit && !self.config.planted.is(Mutant::InstallOverNewer);
+        is_old || self.keeps_entries(mark)
     }
 
     /// The host has the whole snapshot on its way to disk: the log starts after it.

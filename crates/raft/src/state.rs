@@ -6,6 +6,7 @@ use crate::log::Log;
 use crate::quiet::Rest;
 use crate::recover::Kept;
 use crate::thrift::Thrift;
+use crate::witness::Forgettable;
 use crate::{Config, LogId, Mark, Output};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -89,6 +90,7 @@ pub(crate) struct Leader {
     pub(crate) reads: Reads,
     pub(crate) lease: Lease,
     pub(crate) thrift: Thrift,
+    pub(crate) forgettable: Forgettable,
     pub(crate) transfers: u64,
     /// Leadership on its way to another (section 3.10).
     pub(crate) handover: Option<Handover>,
@@ -186,7 +188,7 @@ pub(crate) enum Reader {
 pub enum Ignored {
     /// The sender of an answer is no member of this group.
     NotAMember,
-    /// Who should lead or stand does not vote.
+    /// Who should lead or stand does not vote, or is a witness.
     NotAVoter,
     /// No honest replica counts this far.
     ImplausibleTerm,
@@ -335,6 +337,11 @@ impl Raft {
         self.log.bytes_after_mark()
     }
 
+    /// Bytes of the entries that the log still reaches.
+    pub fn bytes_in_memory(&self) -> usize {
+        self.log.bytes_in_memory()
+    }
+
     /// Who votes; while a change is under way, who will.
     pub fn voters(&self) -> &NodeSet {
         &self.configuration().voters
@@ -384,7 +391,7 @@ impl Raft {
     pub(crate) fn arm_election(&mut self, now: Instant) {
         let (from, to) = self.config.election;
         self.rest.quiet = false;
-        self.deadline = now + self.prng.span(from, to);
+        self.deadline = now + self.prng.span(from, to) + self.reluctance();
     }
 
     /// Ends a step: tells the host if leadership changed.
@@ -485,5 +492,6 @@ impl Raft {
         }
         leader.lease.check(leader.reads.round);
         leader.thrift.check();
+        self.check_witnesses(leader);
     }
 }

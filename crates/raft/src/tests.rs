@@ -14,13 +14,27 @@ mod world;
 
 #[test]
 fn scripts_print_what_they_say() {
-    scripts::check("testdata", 14, |text| sim::script::run(&language::Words, text, 1));
+    scripts::check("testdata", 29, |text| sim::script::run(&language::Words::default(), text, 1));
+}
+
+#[test]
+fn a_planted_bug_changes_the_story() {
+    use protocol::{Mutant, Planted};
+    for (mutant, text) in [
+        (Mutant::WitnessForgets, include_str!("../testdata/witness.txt")),
+        (Mutant::WitnessServes, include_str!("../testdata/witness.txt")),
+        (Mutant::ChangeBeforeStored, include_str!("../testdata/witness_change.txt")),
+        (Mutant::WitnessTakesSnapshot, include_str!("../testdata/witness_snapshot.txt")),
+    ] {
+        let told = sim::script::run(&language::Words(Planted::one(mutant)), text, 1);
+        assert_ne!(told, text, "{mutant:?} goes unnoticed");
+    }
 }
 
 #[test]
 fn a_script_that_errs_says_so() {
     let script = "nodes 3\nrequest 1 fly\ndeliver 1->2\n----\n";
-    let made = sim::script::run(&language::Words, script, 1);
+    let made = sim::script::run(&language::Words::default(), script, 1);
     assert!(made.contains("error: no such request: fly"), "{made}");
     assert!(made.contains("error: nothing in flight 1->2"), "{made}");
 }

@@ -423,71 +423,65 @@ fn heard(answer: Result<Answer, String>) -> Answer {
 
 /// Says what happened to whoever reads the log.
 pub(crate) fn report(event: Event) {
+    use tracing::{error, info, warn};
     match event {
         Event::Leader { keyspace, term, leader: Some(leader) } => {
-            tracing::info!(keyspace, term, %leader, "leader");
+            info!(keyspace, term, %leader, "leader");
         }
         Event::Leader { keyspace, term, leader: None } => {
-            tracing::info!(keyspace, term, "no leader known");
+            info!(keyspace, term, "no leader known");
         }
-        Event::ReplicaCreated { keyspace } => tracing::info!(keyspace, "replica created"),
-        Event::ReplicaDeleted { keyspace } => tracing::info!(keyspace, "replica deleted: moved"),
+        Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
+        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted: moved"),
         Event::Snapshot { keyspace, index, bytes, received } => {
-            tracing::info!(keyspace, index, bytes, received, "snapshot");
+            info!(keyspace, index, bytes, received, "snapshot");
         }
-        Event::PeerRefused { peer, reason } => tracing::error!(%peer, reason, "peer refused"),
+        Event::PeerRefused { peer, reason } => error!(%peer, reason, "peer refused"),
         Event::MessageDamaged { peer, keyspace, reason } => {
-            tracing::error!(%peer, keyspace, reason, "damaged on its way: dropped");
+            error!(%peer, keyspace, reason, "damaged on its way: dropped");
         }
         Event::TornTail { place } => {
-            tracing::warn!(
-                place,
-                "cut off a write that a crash interrupted; it was never acknowledged"
-            );
+            warn!(place, "cut off a write that a crash interrupted; it was never acknowledged");
         }
         Event::Diverged { keyspace, index } => {
-            tracing::error!(
+            error!(
                 keyspace,
-                index,
-                "this replica differs from a majority: not served, being rebuilt"
+                index, "this replica differs from a majority: not served, being rebuilt"
             );
         }
         Event::Rebuilt { keyspace, index } => {
-            tracing::warn!(
-                keyspace,
-                index,
-                "a replica that had diverged is rebuilt from the leader"
-            );
+            warn!(keyspace, index, "a replica that had diverged is rebuilt from the leader");
         }
         Event::NoMajority { keyspace, index } => {
-            tracing::error!(
+            error!(
                 keyspace,
-                index,
-                "replicas differ and no majority agrees: restore or rebuild by hand"
+                index, "replicas differ and no majority agrees: restore or rebuild by hand"
             );
         }
-        Event::Clock { ahead_ms: Some(ahead_ms) } => tracing::error!(
+        Event::WitnessFull { keyspace, bytes } => error!(
+            keyspace,
+            bytes,
+            "the witness has no room for more: bring back the replica that is away, or raise `memory` here"
+        ),
+        Event::Clock { ahead_ms: Some(ahead_ms) } => error!(
             ahead_ms,
             "the clock of this node is wrong: it leads nothing, and stamps no writes; see to its time service"
         ),
-        Event::Clock { ahead_ms: None } => tracing::warn!("the clock of this node is right again"),
+        Event::Clock { ahead_ms: None } => warn!("the clock of this node is right again"),
         Event::ClockRate { node, faster_ppm: Some(faster_ppm) } => {
-            tracing::error!(%node, faster_ppm, "its clock runs apart from the one here: no lease rests on it");
+            error!(%node, faster_ppm, "its clock runs apart from the one here: no lease rests on it");
         }
         Event::ClockRate { node, .. } => {
-            tracing::warn!(%node, "its clock runs as the one here again");
+            warn!(%node, "its clock runs as the one here again");
         }
         Event::SumWrong { keyspace } => {
-            tracing::error!(
-                keyspace,
-                "the digest of a table was not that of its entries; made anew"
-            );
+            error!(keyspace, "the digest of a table was not that of its entries; made anew");
         }
         Event::SlowListener { client, bytes } => {
-            tracing::warn!(client, bytes, "closed: it does not read what is published fast enough");
+            warn!(client, bytes, "closed: it does not read what is published fast enough");
         }
         Event::Damaged { keyspace, place } => {
-            tracing::error!(keyspace, place, "damaged: replica not served");
+            error!(keyspace, place, "damaged: replica not served");
         }
     }
 }

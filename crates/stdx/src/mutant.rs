@@ -297,6 +297,16 @@ pub enum Mutant {
     SpareForEver,
     /// raft: a follower that has made a commit goes on being spared.
     SpareTheQuickest,
+    /// raft: a witness hears of every commit, and forgets what only it and one other hold.
+    WitnessForgets,
+    /// raft: a witness never stands, although its log may be the only one that can win.
+    WitnessNeverStands,
+    /// raft: a witness that leads answers reads.
+    WitnessServes,
+    /// raft: a witness takes a snapshot for entries that it holds, and others may need.
+    WitnessTakesSnapshot,
+    /// raft: voters change although the new ones lack what a witness has forgotten.
+    ChangeBeforeStored,
     /// node: the view of a transfer that was begun anew stays frozen when the new one ends.
     KeepEarlierView,
     /// node: a read is confirmed by the answer to what was asked before it came.

@@ -1,18 +1,42 @@
 //! What `default` promises in simulated clusters, if not the standard.
 
-use crate::setup::{Setup, Workload};
-use node::contract::{Contract, Reads, TableKind};
+use crate::setup::{Options, Setup, Workload};
+use node::TablesConfig;
+use node::contract::{Contract, Reads, Replication, TableKind};
 use sim::WorldConfig;
 use stdx::Prng;
 
 impl Setup {
+    /// Draws the contract of `default`; `leases` is drawn already.
+    pub(crate) fn promise(&mut self, seed: u64, options: &Options, leases: bool) {
+        if options.leases.unwrap_or(leases) {
+            self.node.default_contract = Some(leased(&self.world));
+        }
+        if self.node.tables != TablesConfig::default() {
+            self.node.default_contract =
+                Some(on_disk(self.node.default_contract.take(), &self.world));
+        }
+        self.cut(options.partitions, &mut Prng::new(seed).fork(107));
+        if options.witness_replica {
+            self.add_witness(&mut Prng::new(seed).fork(120));
+        }
+    }
+
     /// Some clusters have a `default` of several partitions; not where commands are atomic over several keys.
-    pub(crate) fn cut(&mut self, wanted: Option<bool>, prng: &mut Prng) {
+    fn cut(&mut self, wanted: Option<bool>, prng: &mut Prng) {
         let (several, count) = (prng.chance(1, 4), prng.range(2, 5));
         if wanted.unwrap_or(several) && self.workload != Workload::Transactions {
             let contract = parted(self.node.default_contract.take(), &self.world, count);
             self.node.default_contract = Some(contract);
         }
+    }
+
+    /// One replica of `default` is a witness: of three, or of as many as there are founders.
+    fn add_witness(&mut self, prng: &mut Prng) {
+        let founders = u16::try_from(self.node.members.len()).unwrap_or(u16::MAX);
+        let contract = self.node.default_contract.get_or_insert_default();
+        contract.replication = Replication::Raft { n: *prng.pick(&[3, founders]) };
+        contract.witness = Some(String::new());
     }
 
     /// How many partitions `default` has.

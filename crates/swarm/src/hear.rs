@@ -82,7 +82,7 @@ impl Run<'_> {
                 let text = describe::told(node, event);
                 return Err(Verdict::Unsafe(format!("node {node} {text}")));
             }
-            Told::Leader { .. } | Told::SlowListener { .. } => {}
+            Told::Leader { .. } | Told::SlowListener { .. } | Told::WitnessFull { .. } => {}
         }
         Ok(())
     }

@@ -151,7 +151,8 @@ impl Run<'_> {
             if all && level < node::LEVEL {
                 return Some(format!("node {id} is at feature level {level}, and all speak more"));
             }
-            for (group, replica) in core.groups() {
+            // A witness waits for those who are gone.
+            for (group, replica) in core.groups().filter(|(_, it)| all || !it.info.is_witness()) {
                 let here = replica.machine.applied();
                 let (first, there) = *applied.entry(group).or_insert((id, here));
                 if there != here {

@@ -1,6 +1,5 @@
 //! The configuration of a run: drawn from the seed, the faults as well as the cluster and its clients.
 
-use crate::contracts::{leased, on_disk};
 use crate::joins::members;
 use crate::pace::Pace;
 use crate::schedule::power;
@@ -148,6 +147,8 @@ pub struct Options {
     pub cuts: Option<bool>,
     /// Whether `default` has several partitions; not drawn, but this.
     pub partitions: Option<bool>,
+    /// Whether each partition of `default` has a replica that is a witness; never drawn.
+    pub witness_replica: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -169,6 +170,7 @@ impl Default for Options {
             joins: None,
             cuts: None,
             partitions: None,
+            witness_replica: false,
             pace: None,
             witness: true,
             story: 0,
@@ -260,13 +262,7 @@ impl Draw {
         };
         setup.node.replace_after = crate::joins::replace_after(seed, &setup);
         let leases = reads.chance(1, 3) || profile == Profile::Leases;
-        if options.leases.unwrap_or(leases) {
-            setup.node.default_contract = Some(leased(&setup.world));
-        }
-        if setup.node.tables != TablesConfig::default() {
-            setup.node.default_contract = Some(on_disk(setup.node.default_contract, &setup.world));
-        }
-        setup.cut(options.partitions, &mut Prng::new(seed).fork(107));
+        setup.promise(seed, options, leases);
         let cuts = crate::cuts::drawn(seed, options, &mut setup);
         if profile == Profile::Upgrades {
             // What the older version knows.

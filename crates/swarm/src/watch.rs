@@ -49,6 +49,11 @@ impl Watch {
             for (group, replica) in core.groups() {
                 let (term, leading) = (replica.raft.term(), replica.raft.is_leading());
                 if leading {
+                    let stands_in =
+                        replica.info.is_witness() && !self.leaders.contains_key(&(group, term));
+                    if stands_in {
+                        counters.add("elections won by a witness", 1);
+                    }
                     self.leads(id, group, term, load, counters)?;
                 }
                 let applied = replica.machine.applied();
@@ -125,7 +130,7 @@ impl Watch {
     ) -> Result<(), String> {
         let applied = replica.machine.applied();
         let looked = self.looked.entry((id, group)).or_default();
-        if !applied.is_multiple_of(every) || looked.1 == applied {
+        if !applied.is_multiple_of(every) || looked.1 == applied || replica.info.is_witness() {
             return Ok(());
         }
         looked.1 = applied;
@@ -145,7 +150,8 @@ impl Watch {
     }
 
     /// What a replica has applied is durable on a majority: of the members as of that entry, or, since an entry counts
-    /// as committed by the newest members that its leader's log names, of some later ones.
+    /// as committed by the newest members that its leader's log names, of some later ones. What a witness that
+    /// votes has passed over it may forget: that is durable on a majority without it.
     fn durable(
         &self,
         world: &World<NodeBoot>,
@@ -155,7 +161,12 @@ impl Watch {
         let applied = replica.machine.applied();
         let entry = (applied, replica.raft.term_at(applied));
         let shadow = &world.boot().shadow;
+        let me = replica.info.replica;
+        let forgets = replica.info.is_witness() && replica.raft.configuration().votes(me);
         let holds = |id: &NodeId| {
+            if forgets && *id == me {
+                return false;
+            }
             // Who was struck out and asked again may have a number for which this world has no place.
             let node =
                 self.places.get(&(group, *id)).filter(|node| world.ids().any(|id| id == **node));

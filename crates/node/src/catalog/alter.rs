@@ -91,6 +91,11 @@ impl Catalog {
             let there = self.nodes.len();
             return Changed::Refused(format!("N={n}: the cluster has {there} nodes"));
         }
+        if let Err(why) = self.admit_witness(wanted, n.into(), &self.nodes)
+            && n > before
+        {
+            return Changed::Refused(why);
+        }
         let keyspace = &self.keyspaces[name];
         let planned = match silent {
             _ if n == before => Some(Vec::new()),
@@ -102,6 +107,12 @@ impl Catalog {
                 "N={n}: too few nodes are up to take replicas of keyspace {name}"
             ));
         };
+        for (partition, to) in &planned {
+            let partition = keyspace.partitions.iter().find(|it| it.name == *partition);
+            if let Err(why) = self.witness_among((wanted, partition.expect("planned")), to) {
+                return Changed::Refused(why);
+            }
+        }
         self.epoch += 1;
         let keyspace = self.keyspaces.get_mut(name).expect("at rest");
         keyspace.epoch = self.epoch;

@@ -144,19 +144,19 @@ impl Catalog {
 
     pub(super) fn begin_move(&mut self, name: &str, nodes: &[NodeId]) {
         self.epoch += 1;
-        let (epoch, mut next) = (self.epoch, self.next_replica);
-        let partition = self.partition_mut(name).expect("admitted");
-        let from = partition.members.clone();
+        let epoch = self.epoch;
+        let (keyspace, partition) = self.named(name).expect("admitted");
+        let (contract, partition) =
+            (keyspace.contract.clone(), partition.expect("admitted").clone());
+        let witness = self.witness_among((&contract, &partition), nodes).expect("admitted");
         let mut place = |node: NodeId| {
             let stays = partition.replica_on(node);
-            let replica = stays.unwrap_or_else(|| {
-                next += 1;
-                NodeId(next - 1)
-            });
-            (replica, node)
+            (stays.unwrap_or_else(|| self.new_replica(&contract, Some(node) == witness)), node)
         };
         let mut to: Places = nodes.iter().map(|node| place(*node)).collect();
         to.sort_unstable_by_key(|(_, node)| *node);
+        let from = partition.members;
+        let partition = self.partition_mut(name).expect("admitted");
         let new = to.iter().filter(|place| !from.contains(place));
         partition.members.extend(new.copied().collect::<Places>());
         let founders = match partition.newest_move.take() {
@@ -165,7 +165,6 @@ impl Catalog {
         };
         let stage = Stage::Underway;
         partition.newest_move = Some(Move { epoch, from, to, founders, stage });
-        self.next_replica = next;
         self.owners_changed(name);
     }
 
@@ -216,7 +215,7 @@ impl Catalog {
             let on = listed(&partition.members, ", ");
             return Err(format!("keyspace {name} is on {on} already"));
         }
-        Ok(())
+        self.witness_among((&keyspace.contract, partition), wanted).map(drop)
     }
 
     /// What more is asked of keyspaces that nobody leads: as many owners as before. Those of registers may all change

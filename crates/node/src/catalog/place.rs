@@ -26,8 +26,10 @@ impl Catalog {
             false => self.next_nodes(&contract, count, owners),
         };
         let partitions = (0..).zip(names).zip(nodes);
-        let partitions = partitions
-            .map(|((number, name), nodes)| Partition { number, ..self.seat(name, &nodes) });
+        let partitions = partitions.map(|((number, name), nodes)| Partition {
+            number,
+            ..self.seat(&contract, name, &nodes)
+        });
         let mut partitions: Vec<Partition> = partitions.collect();
         partitions.shrink_to_fit(); // Most have one, and there may be thousands.
         let (name, epoch, scheme) = (String::from(name), self.epoch, contract.scheme());
@@ -59,7 +61,7 @@ impl Catalog {
         Ring::new(&hosts).spread(&hosts, &positions, replicas).replicas
     }
 
-    /// The nodes of each of the next `count` partitions.
+    /// The nodes of each of the next `count` partitions; that of a witness last.
     fn next_nodes(&self, contract: &Contract, count: usize, replicas: usize) -> Vec<Vec<NodeId>> {
         let replicas = self.nodes.len().min(replicas);
         let first = usize::try_from(self.next_group - 1).unwrap_or(0);
@@ -71,13 +73,15 @@ impl Catalog {
         let mut loads = self.loads(&|_| true);
         let with_room = |turn: usize| {
             let mut nodes = Vec::new();
-            while nodes.len() < replicas
-                && let Some(node) = self.register.roomiest(&loads, &nodes, contract)
-            {
+            let witnesses = usize::from(contract.witness.is_some());
+            for is_witness in (0..replicas).map(|nth| nth + witnesses >= replicas) {
+                let hosts = self.hosting(&loads, contract, is_witness);
+                let Some(node) = self.register.roomiest(&hosts, &nodes, contract) else { break };
                 loads.entry(node).and_modify(|load| load.replicas += 1);
                 nodes.push(node);
             }
-            nodes.rotate_left(turn % replicas); // The first one leads at first.
+            let full = nodes.len() - witnesses;
+            nodes[..full].rotate_left(turn % (replicas - witnesses)); // The first one leads at first.
             nodes
         };
         turns.map(with_room).collect()
@@ -86,16 +90,16 @@ impl Catalog {
     /// One more partition, for keys that are split off. It has no name yet.
     pub(super) fn place(&mut self, contract: &Contract, replicas: usize) -> Partition {
         let nodes = self.next_nodes(contract, 1, replicas).concat();
-        self.seat(String::new(), &nodes)
+        self.seat(contract, String::new(), &nodes)
     }
 
     /// A partition on these nodes, with a group and replicas that nobody had before.
-    fn seat(&mut self, name: String, nodes: &[NodeId]) -> Partition {
+    fn seat(&mut self, contract: &Contract, name: String, nodes: &[NodeId]) -> Partition {
         let group = self.next_group;
         self.next_group += 1;
-        let first = self.next_replica;
-        self.next_replica += nodes.len() as u64;
-        let members = (first..).map(NodeId).zip(nodes.iter().copied()).collect();
+        let witness = contract.witness.as_ref().and(nodes.last());
+        let place = |node| (self.new_replica(contract, Some(node) == witness), *node);
+        let members = nodes.iter().map(place).collect();
         Partition::new(name, 0, group, members)
     }
 }

@@ -52,7 +52,7 @@ impl Load {
 }
 
 /// Of each node that may get more.
-type Loads = BTreeMap<NodeId, Load>;
+pub(super) type Loads = BTreeMap<NodeId, Load>;
 /// Who could take a replica now: what is silent is no target.
 pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 
@@ -92,12 +92,19 @@ impl Catalog {
         if !all.iter().any(|id| self.register.is_member(*id)) {
             return Err(format!("node {node} is the last one"));
         }
+        let needs = |it: &Partition| it.move_underway().map_or(it.members.len(), |it| it.to.len());
         let here = |(_, partition): &(&Keyspace, &Partition)| partition.replica_on(node).is_some();
         for (keyspace, partition) in self.partitions().filter(here) {
             if !self.can_move(keyspace) {
                 return Err(format!(
                     "node {node} owns linearizable registers of keyspace {}: they move when every node is upgraded",
                     keyspace.name
+                ));
+            }
+            if let Err(why) = self.admit_witness(&keyspace.contract, needs(partition), &all) {
+                return Err(format!(
+                    "without node {node}, keyspace {}: {why}; let one join first",
+                    partition.name
                 ));
             }
             if !all.iter().any(|id| partition.replica_on(*id).is_none()) {
@@ -117,7 +124,6 @@ impl Catalog {
             }
         }
         // Others may be leaving, and need the same places. Older nodes do not ask this.
-        let needs = |it: &Partition| it.move_underway().map_or(it.members.len(), |it| it.to.len());
         let short = self.partitions().map(|(_, it)| it).find(|it| needs(it) > all.len());
         match short.filter(|_| self.level >= crate::level::ZONES.0 && heir.is_none()) {
             Some(it) => Err(format!(
@@ -163,7 +169,11 @@ impl Catalog {
             if leaving.is_empty() {
                 return None;
             }
+            let contract = &keyspace.contract;
+            let witness = contract.witness_of(&partition.members);
+            leaving.sort_by_key(|node| Some(*node) == witness); // The last newcomer is the next.
             for node in leaving {
+                let loads = &self.hosting(loads, contract, Some(node) == witness);
                 let heir = match self.register.get(node)?.standing {
                     Standing::Leaving { heir } => heir.filter(|heir| !to.contains(heir)),
                     _ => None,
@@ -173,7 +183,7 @@ impl Catalog {
                     return None; // It is about to start.
                 }
                 let heir = heir.filter(|heir| loads.contains_key(heir));
-                to.push(heir.or_else(|| self.register.roomiest(loads, &to, &keyspace.contract))?);
+                to.push(heir.or_else(|| self.register.roomiest(loads, &to, contract))?);
             }
             let planned = Planned { name: partition.name.clone(), from, to };
             planned.preflight(keyspace, able).is_ok().then_some(planned)
@@ -187,7 +197,8 @@ impl Catalog {
             let mut from = Some(nodes(partition)).filter(|from| zones(from) < from.len())?;
             let target = self.register.roomiest(loads, &from, &keyspace.contract)?;
             from.sort_by_key(|node| loads.get(node).map(|load| Reverse(load.relief())));
-            let mut could = from.iter().filter_map(|it| self.swapped(partition, *it, target));
+            let mut could =
+                from.iter().filter_map(|it| self.swapped((keyspace, partition), *it, target));
             could.find(|it| zones(&it.to) > zones(&from) && it.preflight(keyspace, able).is_ok())
         })
     }
@@ -213,7 +224,7 @@ impl Catalog {
                     here.iter().filter(|it| self.keeps_zones(**it, *source, *target)).collect()
                 });
                 let could = may_go.iter().filter_map(|(keyspace, it)| {
-                    let planned = self.swapped(it, *source, *target)?;
+                    let planned = self.swapped((keyspace, it), *source, *target)?;
                     planned.preflight(keyspace, able).is_ok().then_some((keyspace, planned))
                 });
                 let first = could.min_by_key(|(keyspace, planned)| {
@@ -235,13 +246,16 @@ impl Catalog {
         let count = usize::from(wanted.replication.replicas());
         let (mut loads, mut planned) = (self.loads(able), Vec::new());
         for partition in keyspace.partitions.iter().filter(|it| it.members.len() != count) {
-            let (from, mut to) = (nodes(partition), Vec::new());
+            let from = nodes(partition);
+            let mut to = Vec::from_iter(wanted.witness_of(&partition.members));
             from.iter().for_each(|node| _ = loads.entry(*node).and_modify(|it| it.replicas -= 1));
             let have: Loads = from.iter().filter_map(|it| Some((*it, *loads.get(it)?))).collect();
+            to.iter().for_each(|node| _ = loads.entry(*node).and_modify(|it| it.replicas += 1));
             while to.len() < count {
                 let next = self.register.roomiest(&have, &to, wanted);
                 let next = next.or_else(|| from.iter().copied().find(|node| !to.contains(node)));
-                let next = next.or_else(|| self.register.roomiest(&loads, &to, wanted))?;
+                let others = || self.hosting(&loads, wanted, false);
+                let next = next.or_else(|| self.register.roomiest(&others(), &to, wanted))?;
                 loads.entry(next).and_modify(|load| load.replicas += 1);
                 to.push(next);
             }
@@ -260,9 +274,16 @@ impl Catalog {
         held
     }
 
-    fn swapped(&self, partition: &Partition, source: NodeId, target: NodeId) -> Option<Planned> {
+    fn swapped(
+        &self,
+        (keyspace, partition): (&Keyspace, &Partition),
+        source: NodeId,
+        target: NodeId,
+    ) -> Option<Planned> {
         let holds = |node| partition.replica_on(node).is_some();
-        if !holds(source) || holds(target) {
+        let is_witness = keyspace.contract.witness_of(&partition.members) == Some(source);
+        if !holds(source) || holds(target) || !self.may_host(target, &keyspace.contract, is_witness)
+        {
             return None;
         }
         let from = nodes(partition);

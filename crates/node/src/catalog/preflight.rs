@@ -38,7 +38,8 @@ impl Planned {
             Replication::Abd { r, w, .. } => (from + 1 - usize::from(r.min(w)), usize::from(w)),
             // A new owner meets every one that stays: any may be the only one with a write.
             Replication::Quorum { .. } => (1, to),
-            _ => (majority(from), majority(to)),
+            // A majority without the witness must hold what that has forgotten, whichever node has it.
+            _ => (majority(from), majority(to) + usize::from(keyspace.contract.witness.is_some())),
         };
         enough(&self.name, &self.from, before, up)?;
         enough(&self.name, &self.to, after, up)
@@ -98,12 +99,13 @@ impl Catalog {
     }
 
     /// A partition whose move waits for a silent node, and holds up all others: one that it goes to or, where nobody
-    /// leads, any that it needs.
+    /// leads or there is a witness, any that it needs.
     pub(crate) fn stalled(&self, up: Able<'_>) -> Option<&Partition> {
         self.partitions().find_map(|(keyspace, partition)| {
             let it = partition.move_underway().filter(|it| it.stage == super::Stage::Underway)?;
             let is_lost = it.to.iter().any(|place| !it.from.contains(place) && !up(place.1));
-            let lacks = is_leaderless(keyspace.contract.replication)
+            let contract = &keyspace.contract;
+            let lacks = (is_leaderless(contract.replication) || contract.witness.is_some())
                 && Planned::of(partition, it).preflight(keyspace, up).is_err();
             (is_lost || lacks).then_some(partition)
         })

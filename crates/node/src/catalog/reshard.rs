@@ -288,6 +288,16 @@ impl Catalog {
             return Err(format!("keyspace {declared} is being declared: try again when it is"));
         }
         let Planned { contract, slice, from, to } = keyspace.plan(cut)?;
+        if to.is_none() && contract.witness.is_some() {
+            let replicas = keyspace.partitions.iter().map(|it| it.members.len()).min().unwrap_or(1);
+            if self.nodes.len() < 3 {
+                return Err(format!(
+                    "keyspace {name} has a witness, and only {} nodes stay",
+                    self.nodes.len()
+                ));
+            }
+            self.admit_witness(&contract, replicas, &self.nodes)?;
+        }
         let to = to.map_or(self.next_group, |to| keyspace.partitions[to].group);
         let (epoch, from) = (self.epoch + 1, keyspace.partitions[from].group);
         let ahead = self.level >= crate::level::AHEAD;

@@ -26,6 +26,14 @@ pub fn alter<W: AsRef<[u8]>>(
         match clause {
             Clause::Reads => altered.reads = wanted.reads,
             Clause::Zone => altered.zone = wanted.zone.clone().filter(|zone| zone != NO_ZONE),
+            Clause::Replication
+                if wanted.witness.is_some() && wanted.witness != contract.witness =>
+            {
+                let message =
+                    "WITNESS is for good, and so is its zone; declare another keyspace".into();
+                let nearest = Some(contract.to_string());
+                return Err(ContractError { code: Code::NotBuilt, clause, message, nearest });
+            }
             Clause::Replication => altered.replication = wanted.replication,
             _ => {
                 return Err(ContractError {

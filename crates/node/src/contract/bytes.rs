@@ -52,10 +52,13 @@ const WITH_READS: u8 = 2;
 const WITH_ZONE: u8 = 3;
 /// With READS, ZONE or none, and where partitions begin.
 const WITH_PLACES: u8 = 4;
+/// With all these, and the zone of the witness.
+const WITH_WITNESS: u8 = 5;
 
 impl Wire for Contract {
     fn encode(&self, out: &mut Vec<u8>) {
         let version = match (&self.zone, self.reads) {
+            _ if self.witness.is_some() => WITH_WITNESS,
             _ if !self.places.is_empty() => WITH_PLACES,
             (Some(_), _) => WITH_ZONE,
             (None, Reads::Lease { .. } | Reads::Repaired) => WITH_READS,
@@ -74,16 +77,19 @@ impl Wire for Contract {
         if version >= WITH_READS {
             self.reads.encode(out);
         }
-        if version == WITH_PLACES {
+        if version >= WITH_PLACES {
             self.zone.encode(out);
             self.places.encode(out);
         } else if let Some(zone) = &self.zone {
             zone.encode(out);
         }
+        if let Some(zone) = &self.witness {
+            zone.encode(out);
+        }
     }
     fn decode(from: &mut Reader<'_>) -> Result<Contract, WireError> {
         let version = match (u8::decode(from)?, u8::decode(from)?) {
-            (KIND, version @ FIRST..=WITH_PLACES) => version,
+            (KIND, version @ FIRST..=WITH_WITNESS) => version,
             (KIND, version) => return Err(WireError::UnknownVersion("Contract", version)),
             (kind, _) => return Err(WireError::UnknownKind("Contract", kind)),
         };
@@ -100,11 +106,12 @@ impl Wire for Contract {
             // Last: fields are read in the order they stand.
             reads: if version >= WITH_READS { Wire::decode(from)? } else { Reads::Index },
             zone: match version {
-                WITH_PLACES => Wire::decode(from)?,
+                WITH_PLACES.. => Wire::decode(from)?,
                 WITH_ZONE => Some(Wire::decode(from)?),
                 _ => None,
             },
-            places: if version == WITH_PLACES { Wire::decode(from)? } else { Vec::new() },
+            places: if version >= WITH_PLACES { Wire::decode(from)? } else { Vec::new() },
+            witness: if version >= WITH_WITNESS { Some(Wire::decode(from)?) } else { None },
         })
     }
 }

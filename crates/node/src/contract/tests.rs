@@ -131,6 +131,7 @@ fn universe(visit: &mut dyn FnMut(&Contract)) {
                                 conflict: conflict.clone(),
                                 faults,
                                 zone: None,
+                                witness: None,
                             });
                         }
                     }
@@ -262,6 +263,8 @@ fn bytes_never_change() {
         ("ZONE eu-1", "010301010101030101010101000000010101010465752d31"),
         // Version 4: reads, the zone if there is one, and where partitions begin.
         ("PARTITION BY range AT f,m", "0104010101010303020101010000000101010100020166016d"),
+        // Version 5: all these, and the zone of the witness.
+        ("REPLICATION raft WITNESS=tie", "01050101010103010101010100000001010101000003746965"),
     ];
     for (text, expected) in golden {
         let contract = parse(&words(text), 3).expect("valid");
@@ -274,8 +277,8 @@ fn bytes_never_change() {
         }
     }
     assert_eq!(
-        wire::decode_all::<Contract>(&[1, 5]),
-        Err(wire::WireError::UnknownVersion("Contract", 5))
+        wire::decode_all::<Contract>(&[1, 6]),
+        Err(wire::WireError::UnknownVersion("Contract", 6))
     );
     assert_eq!(
         wire::decode_all::<Contract>(&[9, 1]),

@@ -78,7 +78,11 @@ impl Contract {
             Clause::Whole => return self.to_string(),
             Clause::Cas => String::new(),
             Clause::Consistency => word(self.consistency, CONSISTENCIES).to_string(),
-            Clause::Replication => self.replication.to_string(),
+            Clause::Replication => match self.witness.as_deref() {
+                None => self.replication.to_string(),
+                Some("") => format!("{} WITNESS", self.replication),
+                Some(zone) => format!("{} WITNESS={zone}", self.replication),
+            },
             Clause::Partitions => self.partitions.to_string(),
             Clause::PartitionBy if self.places.is_empty() => {
                 word(self.partition_by, PARTITIONINGS).to_string()

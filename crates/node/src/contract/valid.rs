@@ -95,6 +95,7 @@ impl Contract {
             .or_else(|| self.redundant_session())
             .or_else(|| self.merging())
             .or_else(|| self.zoned())
+            .or_else(|| self.witnessed())
     }
 
     pub(super) fn broken(
@@ -292,6 +293,24 @@ impl Contract {
         }
         let message = "ZONE says where the leader lives, and here nobody leads".into();
         Some(self.broken(Clause::Zone, message, |step| step.zone = None))
+    }
+
+    fn witnessed(&self) -> Option<Violation> {
+        let zone = self.witness.as_ref()?;
+        if self.zone.as_ref() == Some(zone) {
+            let message = format!("a witness does not lead, and zone {zone} has no other replica");
+            return Some(self.broken(Clause::Zone, message, |step| step.zone = None));
+        }
+        let message = match self.replication {
+            Replication::Raft { n: 3.. } => return None,
+            Replication::Raft { n } => {
+                format!(
+                    "without the witness N={n} has no majority: nobody could ever relieve it of its log"
+                )
+            }
+            _ => "only raft has a witness".into(),
+        };
+        Some(self.broken(Clause::Replication, message, |step| step.witness = None))
     }
 
     fn leases(&self) -> Option<Violation> {

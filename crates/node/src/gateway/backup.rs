@@ -74,7 +74,8 @@ impl Node {
                 let text = "ERR backups cannot be restored into a keyspace over quorums yet";
                 return Err(Reply::err(text));
             }
-            if let Some(early) = self.too_early(Some(crate::level::RESTORE)) {
+            let needed = crate::level::needed(&contract, self.holders());
+            if let Some(early) = self.too_early(needed.or(Some(crate::level::RESTORE))) {
                 return self.refresh_or(now, id, args, early, out);
             }
             let change = Change::CreateSealed { name: name.clone(), contract };

@@ -56,13 +56,17 @@ impl Node {
                 "ERR keyspace {name} is over quorums: nobody leads it"
             )));
         }
+        let refuse = |why: &str, it: &Partition| {
+            Err(Reply::err(format!("ERR node {node} {why} of {}", it.name)))
+        };
         let part = |it: &Partition| match it.replica_on(node) {
+            None => refuse("has no replica", it),
+            Some(replica) if keyspace.contract.is_witness(replica) => refuse("is the witness", it),
             Some(_) => Ok((it.group, Vec::new(), Operation::Lead { node, begun: false })),
-            None => Err(Reply::err(format!("ERR node {node} has no replica of {}", it.name))),
         };
         let partitions = one.map_or(&keyspace.partitions[..], core::slice::from_ref);
         let parts = partitions.iter().map(part).collect::<Result<_, _>>()?;
-        self.wait(now, id, What::Spread(Merge::AllOk, None), vec![args]);
+        self.wait(now, id, What::Spread(Merge::Led, None), vec![args]);
         self.send_parts(now, id, false, parts, out);
         Ok(())
     }

@@ -124,6 +124,7 @@ impl Node {
         // A second try goes to the leader: the first one may have been lost on its way there.
         let here = op.here
             && op.tried.is_none()
+            && !group.info.is_witness()
             && group.leader_node().is_some_and(|node| self.alive.understands(node));
         if leading || here {
             let term = group.raft.term();

@@ -3,7 +3,7 @@
 use crate::catalog::{Handover, Keyspace, Partition, Reshard, listed};
 use crate::state::Node;
 use placement::Slice;
-use stdx::Now;
+use stdx::{NodeId, Now};
 use wire::resp::Reply;
 
 type Rows = Vec<(String, Reply)>;
@@ -77,6 +77,11 @@ impl Node {
         leader.map(|node| node.to_string())
     }
 
+    fn witness(&self, partition: &Partition) -> Option<NodeId> {
+        let (keyspace, _) = self.catalog().served_by(partition.group)?;
+        keyspace.contract.witness_of(partition.serving())
+    }
+
     fn progress(&self, partition: &Partition) -> Option<String> {
         let it = partition.newest_move.as_ref()?;
         let group = self.groups.get(&partition.group);
@@ -93,6 +98,7 @@ impl Node {
             row("replicas", listed(partition.serving(), " ")),
             ("leader".into(), self.led_by(partition).map_or(Reply::Null, Reply::bulk)),
         ];
+        rows.extend(self.witness(partition).map(|node| row("witness", node.to_string())));
         rows.extend(self.progress(partition).map(|text| row("move", text)));
         if let Some(group) = self.groups.get(&partition.group) {
             let (heard, of, needs) = group.quorum(now);
@@ -108,6 +114,8 @@ impl Node {
         let leader =
             self.led_by(partition).map_or("nobody known here".into(), |it| format!("node {it}"));
         let moving = self.progress(partition).map_or(String::new(), |text| format!("; {text}"));
-        format!("on {}, led by {leader}{moving}", listed(partition.serving(), " "))
+        let witness =
+            self.witness(partition).map_or(String::new(), |it| format!(" (witness {it})"));
+        format!("on {}{witness}, led by {leader}{moving}", listed(partition.serving(), " "))
     }
 }

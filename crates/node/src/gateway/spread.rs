@@ -32,6 +32,8 @@ pub(crate) enum Merge {
     Place,
     /// FLUSHDB, FLUSHALL: OK if all are.
     AllOk,
+    /// KEYSPACE LEADER: as well; else how many are.
+    Led,
     /// KEYS: all that are found.
     Join,
     /// RANDOMKEY: one of those that the groups drew, the likelier the more keys its group has.
@@ -83,12 +85,19 @@ impl Merge {
     ) -> Reply {
         let replies = parts.iter().flat_map(|part| &part.replies);
         if let Some(error) = replies.clone().find(|reply| reply.is_error()) {
+            let done = replies.clone().filter(|reply| !reply.is_error()).count();
+            if let (Merge::Led, 1.., Reply::Error(text)) = (self, done, error) {
+                return Reply::err(format!(
+                    "{text}; done for {done} of {} partitions",
+                    parts.len()
+                ));
+            }
             // Nothing was done there; but elsewhere it was, or may have been.
             let partly = write && denies(error) && !replies.clone().all(denies);
             return if partly { partly_done(error) } else { error.clone() };
         }
         match self {
-            Merge::AllOk => Reply::ok(),
+            Merge::AllOk | Merge::Led => Reply::ok(),
             Merge::Sum => {
                 Reply::Int(parts.iter().filter_map(|it| it.replies.first()).map(number).sum())
             }

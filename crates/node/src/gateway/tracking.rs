@@ -226,7 +226,8 @@ impl Node {
         tracking.asked = kept.map(|(group, _, key)| (group, Bytes::from(key))).collect();
         // Only what a replica here will hear of.
         let follows = |group: &GroupId| {
-            self.groups.get(group).is_some_and(|group| group.leader_node().is_some())
+            let full = self.groups.get(group).filter(|group| !group.info.is_witness());
+            full.is_some_and(|group| group.leader_node().is_some())
         };
         for read in tracking.asked.iter().filter(|(group, _)| follows(group)) {
             tracked.readers.entry(read.clone()).or_default().insert(id);
@@ -272,7 +273,8 @@ impl Node {
     /// A client is about to write: if it is not to hear of that, it is remembered who it was.
     pub(super) fn sign(&mut self, id: ConnId, group: GroupId, number: u64) {
         let tracking = self.gateway.conns.get(&id).and_then(|conn| conn.tracking.as_ref());
-        if tracking.is_some_and(|tracking| tracking.noloop) && self.groups.contains_key(&group) {
+        let applies = || self.groups.get(&group).is_some_and(|group| !group.info.is_witness());
+        if tracking.is_some_and(|tracking| tracking.noloop) && applies() {
             self.gateway.tracked.authors.insert((group, number), id);
         }
     }

@@ -13,19 +13,31 @@ use wire::resp::{Args, Incoming, Reply, ReplyParser};
 
 /// What a client has of a backup.
 #[derive(Clone, Debug, Default)]
-struct Taken {
-    index: u64,
+pub(super) struct Taken {
+    pub(super) index: u64,
     term: u64,
     tail: String,
     keys: u64,
     header: Vec<u8>,
-    chunks: Vec<Vec<u8>>,
+    pub(super) chunks: Vec<Vec<u8>>,
     entries: Vec<Vec<u8>>,
 }
 
 impl Taken {
+    /// From the answer to BEGIN.
+    pub(super) fn begun(said: &BTreeMap<String, Reply>) -> Taken {
+        Taken {
+            index: count(said, "index"),
+            term: count(said, "term"),
+            tail: word(&said["tail"]),
+            keys: count(said, "keys"),
+            header: blob(said),
+            ..Taken::default()
+        }
+    }
+
     /// The state as of `at`, as `atoll restore` makes it.
-    fn at(&self, at: u64) -> Result<Replay, String> {
+    pub(super) fn at(&self, at: u64) -> Result<Replay, String> {
         let mut replay = Replay::begin(&self.header, self.term).map_err(|e| e.to_string())?;
         for chunk in &self.chunks {
             replay.load(chunk).map_err(|e| e.to_string())?;
@@ -40,8 +52,18 @@ impl Taken {
     }
 }
 
+/// The reply that these bytes are.
+pub(super) fn reply(bytes: &[u8]) -> Reply {
+    let mut parser = ReplyParser::new();
+    parser.feed(bytes);
+    match parser.next() {
+        Ok(Some(Incoming::Reply(reply))) => reply,
+        other => panic!("{other:?}"),
+    }
+}
+
 /// The fields of a reply that is a map.
-fn fields(reply: Reply) -> Result<BTreeMap<String, Reply>, String> {
+pub(super) fn fields(reply: Reply) -> Result<BTreeMap<String, Reply>, String> {
     match reply {
         Reply::Map(pairs) => {
             Ok(pairs.into_iter().map(|(name, value)| (word(&name), value)).collect())
@@ -58,11 +80,11 @@ fn word(reply: &Reply) -> String {
     }
 }
 
-fn count(fields: &BTreeMap<String, Reply>, name: &str) -> u64 {
+pub(super) fn count(fields: &BTreeMap<String, Reply>, name: &str) -> u64 {
     word(&fields[name]).parse().expect("a number")
 }
 
-fn blob(fields: &BTreeMap<String, Reply>) -> Vec<u8> {
+pub(super) fn blob(fields: &BTreeMap<String, Reply>) -> Vec<u8> {
     match &fields["chunk"] {
         Reply::Bulk(bytes) => bytes.to_vec(),
         other => panic!("{other:?} is no chunk"),
@@ -72,12 +94,7 @@ fn blob(fields: &BTreeMap<String, Reply>) -> Vec<u8> {
 impl Trio {
     fn call(&mut self, n: usize, conn: u64, args: Args) -> Reply {
         self.run_all(n, ConnId(conn), vec![args]);
-        let mut parser = ReplyParser::new();
-        parser.feed(&self.raw);
-        match parser.next() {
-            Ok(Some(Incoming::Reply(reply))) => reply,
-            other => panic!("{other:?}"),
-        }
+        reply(&self.raw)
     }
 
     fn said(&mut self, n: usize, conn: u64, line: &str) -> Result<BTreeMap<String, Reply>, String> {
@@ -92,14 +109,7 @@ impl Trio {
     fn begin(&mut self, n: usize, conn: u64, keyspace: &str) -> Result<Taken, String> {
         self.run(n, conn, &["HELLO 3"]);
         let said = self.said(n, conn, &format!("ATOLL BACKUP BEGIN {keyspace}"))?;
-        Ok(Taken {
-            index: count(&said, "index"),
-            term: count(&said, "term"),
-            tail: word(&said["tail"]),
-            keys: count(&said, "keys"),
-            header: blob(&said),
-            ..Taken::default()
-        })
+        Ok(Taken::begun(&said))
     }
 
     /// A whole backup, with `meanwhile` between any two of its chunks.
@@ -318,7 +328,7 @@ fn a_chunk_that_cannot_be_is_refused() {
 }
 
 /// The pieces of a restore, each as the command that brings it.
-fn pieces(replay: Replay, keyspace: &str, backup: u64) -> Vec<Args> {
+pub(super) fn pieces(replay: Replay, keyspace: &str, backup: u64) -> Vec<Args> {
     let time = replay.time();
     let chunks: Vec<Vec<u8>> = replay.chunks(1024).collect();
     let words = |what: &str| {

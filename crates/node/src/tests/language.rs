@@ -3,18 +3,25 @@
 //!
 //! | command | what it does |
 //! | --- | --- |
-//! | `nodes 3` | founds a cluster; then `zones=eu,us,us`, `level=0`, `skips=2` (that node loses commands) |
+//! | `nodes 3` | founds a cluster; then `zones=eu,us,us`, `level=0`, `memory=1000`, `replace-after=5000`, |
+//! | | `skips=2` (that node loses commands) |
 //! | `ask 1 SET a 1` | a command to node 1, until it is answered |
 //! | `send 1 SET a 1`, `heard 1` | the same without waiting; what the node has answered since |
 //! | `terms` | in which term each partition is: a handover or an election begins the next |
 //! | `wait 300`, `write 300 a` | so many milliseconds pass; with an `INCR` of a key every ten, through node 1 |
+//! | `fill a 3` | sets a key to 100 kB so many times, through node 1 |
+//! | `backup 1 a`, `backup 1` | begins a backup of a keyspace through a node; fetches the rest of it |
+//! | `restore 1 3` | gives a node the next pieces of it, so many at most |
 //! | `crash 2`, `resign 2` | its power fails; it hears SIGTERM |
 //! | `start 2` | on its own disk; or `empty`, on its `copy`, with `level=6` |
 //! | `copy 2` | takes a copy of its disk |
 //! | `disk 2 200` | its writes take so many milliseconds |
 //! | `isolate 2`, `heal` | nothing comes from it or gets to it; all hear each other |
+//! | `cut 2 3` | these two do not hear each other |
 //! | `leaders`, `replicas` | who truly leads each partition; whether all its replicas hold the same |
+//! | `keys` | how many keys of each partition the nodes that run hold |
 
+mod backups;
 #[path = "../../../sim/tests/shared/scripts.rs"]
 mod files;
 
@@ -29,6 +36,7 @@ use stdx::Mutant;
 struct Story {
     cluster: Option<Cluster>,
     copy: Option<SimDisk>,
+    folder: backups::Folder,
     planted: Planted,
     /// The words after `nodes 3`.
     options: Vec<String>,
@@ -55,6 +63,11 @@ fn configure(count: u64, options: Vec<String>, planted: Planted) -> impl Fn(u64)
             level: option("level=").map_or(crate::LEVEL, number),
             planted: if skips { Planted::one(Mutant::SkipCommand) } else { planted },
             misses: (0, 1),
+            replace_after: option("replace-after=").map(|it| Duration::from_millis(number(it))),
+            tables: TablesConfig {
+                memory: option("memory=").map_or(0, number),
+                ..Default::default()
+            },
             ..config(n)
         }
     }
@@ -79,8 +92,15 @@ impl Story {
             return Vec::new();
         }
         let Some(cluster) = &mut self.cluster else { return Vec::new() };
+        let done =
+            |step: Result<String, String>| vec![step.unwrap_or_else(|why| format!("-{why}"))];
         match words {
             ["#", ..] => {}
+            ["backup", n, name] => return done(self.folder.begin(cluster, place(n), name)),
+            ["backup", n] => return done(self.folder.finish(cluster, place(n))),
+            ["restore", n, most] => {
+                return done(self.folder.restore(cluster, place(n), number(most)));
+            }
             ["ask", n, command @ ..] => return vec![cluster.answer(place(n), &command.join(" "))],
             ["send", n, command @ ..] => {
                 cluster.heard[place(n)].clear();
@@ -92,6 +112,13 @@ impl Story {
                 cluster.run(0, &format!("INCR {key}"));
                 cluster.pass(10);
             }),
+            ["fill", key, times] => {
+                let line = format!("SET {key} {}", "v".repeat(100_000));
+                let answers = (0..number::<u64>(times)).map(|_| cluster.answer(0, &line));
+                let answers: Vec<String> = answers.map(|it| it[line.len() + 2..].into()).collect();
+                let alike = answers.chunk_by(|one, next| one == next);
+                return alike.map(|run| format!("{} times {}", run.len(), run[0])).collect();
+            }
             ["crash", n] => cluster.crash(place(n)),
             ["resign", n] => cluster.running(place(n)).0.request(Request::Resign).unwrap(),
             ["copy", n] => self.copy = Some(cluster.running(place(n)).1.disk().clone()),
@@ -111,8 +138,14 @@ impl Story {
                 let (one, all) = (NodeId(number(n)), (1..=cluster.nodes.len() as u64).map(NodeId));
                 cluster.sides = vec![[one].into(), all.filter(|it| *it != one).collect()];
             }
+            ["cut", one, other] => {
+                let all = (1..=cluster.nodes.len() as u64).map(NodeId);
+                let without = |n| all.clone().filter(|it| *it != NodeId(number(n))).collect();
+                cluster.sides = vec![without(one), without(other)];
+            }
             ["heal"] => cluster.sides.clear(),
             ["leaders"] => return vec![cluster.each_partition(Cluster::led)],
+            ["keys"] => return vec![cluster.each_partition(Cluster::keys)],
             ["terms"] => return vec![cluster.each_partition(Cluster::term)],
             ["replicas"] => return vec![cluster.each_partition(Cluster::compared)],
             _ => panic!("no such command: {words:?}"),
@@ -128,6 +161,9 @@ impl Story {
                 Output::Stop(reason) => format!("stops: {reason}"),
                 Output::Event(Event::PeerRefused { peer, .. }) => format!("refuses node {peer}"),
                 Output::Event(Event::Diverged { keyspace, .. }) => format!("{keyspace} differs"),
+                Output::Event(Event::WitnessFull { keyspace, .. }) => {
+                    format!("no room for {keyspace}")
+                }
                 Output::Event(Event::Rebuilt { keyspace, .. }) => format!("{keyspace} is rebuilt"),
                 _ => return None,
             };
@@ -172,6 +208,15 @@ impl Cluster {
         format!("in term {}", terms.max().unwrap_or(0))
     }
 
+    fn keys(&self, group: crate::GroupId) -> String {
+        let held = |node: &Node| {
+            let replica = node.group(group)?;
+            let kind = if replica.info.is_witness() { " (witness)" } else { "" };
+            Some(format!("{} on {}{kind}", replica.machine.keys()?.db.len(), node.identity.node))
+        };
+        format!("has [{}]", self.cores().filter_map(held).collect::<Vec<_>>().join(", "))
+    }
+
     fn compared(&self, group: crate::GroupId) -> String {
         let replicas = self.cores().filter_map(|node| node.group(group));
         let states: BTreeSet<u64> = replicas.map(|it| it.machine.digest()).collect();
@@ -181,7 +226,7 @@ impl Cluster {
 
 #[test]
 fn scripts_print_what_they_say() {
-    files::check("testdata/scripts", 11, |text| Story::run(text, Planted::NONE));
+    files::check("testdata/scripts", 19, |text| Story::run(text, Planted::NONE));
 }
 
 #[test]
@@ -195,6 +240,10 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::IgnoreZone, include_str!("../../testdata/scripts/zones.txt")),
         (Mutant::IgnoreSlowness, include_str!("../../testdata/scripts/slow_node.txt")),
         (Mutant::HearRestored, include_str!("../../testdata/scripts/lost_disk.txt")),
+        (Mutant::BackupTorn, include_str!("../../testdata/scripts/backup.txt")),
+        (Mutant::ServePartial, include_str!("../../testdata/scripts/backup.txt")),
+        (Mutant::WitnessForgets, include_str!("../../testdata/scripts/witness.txt")),
+        (Mutant::WitnessNeverStands, include_str!("../../testdata/scripts/witness.txt")),
     ] {
         assert_ne!(Story::run(text, Planted::one(mutant)), text, "{mutant:?} goes unnoticed");
     }

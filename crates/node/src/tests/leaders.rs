@@ -29,6 +29,8 @@ pub(super) struct Cluster {
     pub(super) cut: Option<(NodeId, NodeId)>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
+    /// The newest reply of any node, as it was sent.
+    pub(super) last: Vec<u8>,
     /// How many messages of consensus were sent.
     pub(super) messages: usize,
     /// What nodes have told their operators.
@@ -51,6 +53,7 @@ impl Cluster {
             sides: Vec::new(),
             cut: None,
             heard: vec![String::new(); size],
+            last: Vec::new(),
             messages: 0,
             told: Vec::new(),
         };
@@ -86,8 +89,9 @@ impl Cluster {
         self.now += 1;
         let now = self.time();
         for (from, to, packet) in core::mem::take(&mut self.mail) {
-            let side = self.sides.iter().find(|side| side.contains(&from));
-            if side.is_some_and(|side| !side.contains(&to)) || self.cut == Some((from, to)) {
+            let mut sides = self.sides.iter().filter(|side| side.contains(&from)).peekable();
+            let is_apart = sides.peek().is_some() && !sides.any(|side| side.contains(&to));
+            if is_apart || self.cut == Some((from, to)) {
                 continue;
             }
             if let Some((host, _)) = &mut self.nodes[to.0 as usize - 1] {
@@ -117,6 +121,7 @@ impl Cluster {
                     Action::Output(Output::Reply { answered, bytes, .. }) => {
                         self.answers += answered;
                         self.heard[n].push_str(&String::from_utf8_lossy(&bytes));
+                        self.last = bytes.to_vec();
                     }
                     Action::Output(told @ (Output::Event(_) | Output::Stop(_))) => {
                         self.told.push((n, told));
@@ -139,22 +144,30 @@ impl Cluster {
     /// Commands in one pipeline.
     pub(super) fn ask_all(&mut self, n: usize, lines: &[&str]) {
         let command = |line: &&str| line.split(' ').map(str::as_bytes).collect::<Args>();
-        let commands = lines.iter().map(command).collect();
+        self.request(n, lines.iter().map(command).collect());
+    }
+
+    fn request(&mut self, n: usize, commands: Vec<Args>) {
         let host = &mut self.nodes[n].as_mut().expect("it runs").0;
         host.request(Request::Commands { conn: ConnId(1), commands }).unwrap();
     }
 
     /// The same, until it is answered.
     pub(super) fn run(&mut self, n: usize, line: &str) {
+        self.call(n, &line.split(' ').map(str::as_bytes).collect());
+    }
+
+    /// A command of any bytes, until it is answered.
+    pub(super) fn call(&mut self, n: usize, command: &Args) {
         let before = self.answers;
-        self.ask(n, line);
+        self.request(n, vec![command.clone()]);
         for _ in 0..20_000 {
             self.turn();
             if self.answers > before {
                 return;
             }
         }
-        panic!("no answer to {line}");
+        panic!("no answer to {command:?}");
     }
 
     /// As [`Cluster::pass`], with a write every ten milliseconds to one of `keyspaces`.

@@ -201,3 +201,31 @@ fn a_view_ends_with_the_last_transfer_to_its_follower() {
     assert!(!stays_frozen(Planted::NONE));
     assert!(stays_frozen(Planted::one(Mutant::KeepEarlierView)));
 }
+
+/// A leader that has just started applies a long log, a part in each turn; what is committed leaves memory sooner.
+#[test]
+fn a_snapshot_waits_until_the_state_is_where_the_log_begins() {
+    let roomy =
+        |n| Config { snapshot_bytes: 64 << 20, transfer_rate: 0, misses: (0, 1), ..config(n) };
+    let mut cluster = leaders::Cluster::new(3, roomy);
+    cluster.run(0, "SET a 1");
+    cluster.crash(2);
+    let line = format!("SET a {}", "v".repeat(100_000));
+    (0..450).for_each(|_| cluster.run(0, &line));
+    for n in [0, 1] {
+        cluster.crash(n);
+        cluster.start(n);
+    }
+    let lags = |group: &crate::Group| {
+        group.raft.is_leading() && group.raft.term_at(group.machine.applied()).is_none()
+    };
+    let is_due = |_: &u32| {
+        cluster.pass(1);
+        (0..2).any(|n| cluster.core(n).group(DEFAULT_GROUP).is_some_and(lags))
+    };
+    (0..5_000).find(is_due).expect("applying never lags, so nothing is tested");
+    cluster.start(2);
+    cluster.pass(3_000);
+    let applied = |n| cluster.core(n).group(DEFAULT_GROUP).map(|it| it.machine.applied());
+    assert_eq!(applied(2), applied(0));
+}

@@ -4,14 +4,14 @@ use crate::state::{Flow, Role};
 use crate::{
     Config, Configuration, Drift, Entry, Kind, LogId, Mark, Message, Output, Raft, Record, Request,
 };
-use protocol::{NodeId, NodeSet};
+use protocol::{NodeId, NodeSet, Planted};
 use sim::script::Language;
 use std::format;
 use std::string::{String, ToString};
 use std::vec::Vec;
 
-#[derive(Clone)]
-pub(super) struct Words;
+#[derive(Clone, Default)]
+pub(super) struct Words(pub(super) Planted);
 
 fn id(id: LogId) -> String {
     format!("{}/{}", id.term, id.index)
@@ -86,9 +86,11 @@ impl Language for Words {
     /// `one-by-one`: an AppendEntries carries one entry. `lease`: leases, with clocks that are 10 % off at most.
     /// `founded-by 1,2`: the others join later. `prefer 2,2,1`: each mention of a node is one more for its priority.
     /// `declared`: a new group, in which node 1 stands first. `thrifty`: followers are spared for 4 ms. `narrow`: two
-    /// messages may be on their way to a follower. `crowded`: the host has many groups at work.
+    /// messages may be on their way to a follower. `crowded`: the host has many groups at work. `witnesses`: 3
+    /// and 5 are; 1 to 3 found the group.
     fn config(&self, id: NodeId, nodes: &NodeSet, options: &[String]) -> Config {
-        let mut config = Config { keep_bytes: 0, ..Config::new(id, nodes.clone()) };
+        let mut config =
+            Config { keep_bytes: 0, planted: self.0, ..Config::new(id, nodes.clone()) };
         let options: Vec<&str> = options.iter().map(String::as_str).collect();
         match options.as_slice() {
             [] => {}
@@ -96,6 +98,10 @@ impl Language for Words {
             ["lease"] => config.lease = Some(Drift { ppm: 100_000 }),
             ["thrifty"] => config.spare_for = stdx::Duration::from_millis(4),
             ["crowded"] => config.crowded = true,
+            ["witnesses"] => {
+                config.voters = ids("1,2,3").expect("ids");
+                config.witnesses = Some(|id| matches!(id.0, 3 | 5));
+            }
             ["narrow"] => config.max_inflight.messages = 2,
             ["declared"] => config.first = id == NodeId(1),
             ["founded-by", voters] => config.voters = ids(voters).expect("ids"),

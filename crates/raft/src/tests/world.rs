@@ -33,6 +33,8 @@ pub(super) struct Seen {
     pub joint: u64,
     pub handed_over: u64,
     pub removed: u64,
+    /// Elections that a witness has won.
+    pub stood_in: u64,
 }
 
 impl Seen {
@@ -50,6 +52,7 @@ impl Seen {
         self.joint += other.joint;
         self.handed_over += other.handed_over;
         self.removed += other.removed;
+        self.stood_in += other.stood_in;
     }
 }
 
@@ -61,6 +64,9 @@ pub(super) struct Trial {
     faults: bool,
     /// Whether members change.
     changes: bool,
+    witnesses: bool,
+    /// How each log was last seen: its commit index, and the terms of the entries after it.
+    logs: BTreeMap<NodeId, (u64, Vec<u64>)>,
     mood: Mood,
     chain: Vec<Fixed>,
     leaders: BTreeMap<u64, NodeId>,
@@ -75,6 +81,11 @@ pub(super) struct Trial {
 }
 
 const CHUNKS: u64 = 3;
+
+/// In worlds with witnesses: one of the founders, and one who may join.
+fn is_witness(id: NodeId) -> bool {
+    id.0.is_multiple_of(3)
+}
 
 /// How one seed's world is: parts in a thousand.
 struct Mood {
@@ -129,10 +140,10 @@ impl Mood {
 
 impl Trial {
     pub(super) fn new(seed: u64, sort: Sort, planted: Planted) -> Trial {
-        let Sort { faults, changes } = sort;
+        let Sort { faults, changes, witnesses } = sort;
         let mut prng = Prng::new(seed);
         let founders: NodeSet = (1..=*prng.pick(&[3, 3, 5])).map(NodeId).collect();
-        let spare = if changes { 2 } else { 0 };
+        let spare = if changes { 2 + u64::from(witnesses) } else { 0 };
         let nodes: Vec<NodeId> = (1..=founders.len() as u64 + spare).map(NodeId).collect();
         let voters: NodeSet = nodes.iter().copied().collect();
         let inflight = Inflight { messages: 1 + prng.index(4), bytes: 200 };
@@ -145,6 +156,7 @@ impl Trial {
             keep_bytes: keep,
             spare_for: Duration::from_millis(seed % 2 * 40),
             hold_bytes: if seed.is_multiple_of(3) { 300 } else { usize::MAX },
+            witnesses: witnesses.then_some(is_witness),
             planted,
             ..Config::new(id, all.clone())
         };
@@ -155,6 +167,8 @@ impl Trial {
             founders,
             faults,
             changes,
+            witnesses,
+            logs: nodes.iter().map(|id| (*id, (0, Vec::new()))).collect(),
             chain: Vec::new(),
             leaders: BTreeMap::new(),
             applied: nodes.iter().map(|id| (*id, 0)).collect(),
@@ -308,8 +322,14 @@ impl Trial {
         let mut heirs: Vec<NodeId> = others.filter(|id| self.faults || ready(id)).collect();
         heirs.truncate(if self.faults { heirs.len() } else { 1 });
         let core = self.world.core(node).expect("it is up");
-        let request = another(&mut self.prng, core.configuration(), &self.nodes, &heirs, context);
-        if let Some(request) = request {
+        let request = match self.witnesses && self.prng.chance(3, 4) {
+            true => Some(replacement(&mut self.prng, core.configuration(), &self.nodes, context)),
+            false => another(&mut self.prng, core.configuration(), &self.nodes, &heirs, context),
+        };
+        // One of them will be lost.
+        let too_few =
+            |it: &Request| matches!(it, Request::Change { voters, .. } if voters.len() < 3);
+        if let Some(request) = request.filter(|it| !self.witnesses || !too_few(it)) {
             self.world.request(node, request);
         }
     }
@@ -396,6 +416,39 @@ impl Trial {
             self.seen.truncated += u64::from(before.is_some_and(|before| last < before));
             self.last.insert(node, last);
         }
+        if self.witnesses {
+            self.nothing_rests_on_a_witness_alone();
+        }
+    }
+
+    /// Up to where a log holds what is committed.
+    fn holds(&self, node: NodeId) -> u64 {
+        let (commit, terms) = &self.logs[&node];
+        let later = self.chain.iter().skip(usize::try_from(*commit).expect("small"));
+        commit + later.zip(terms).take_while(|(fixed, term)| fixed.term == **term).count() as u64
+    }
+
+    /// What a voting witness has forgotten, a majority holds without it.
+    fn nothing_rests_on_a_witness_alone(&mut self) {
+        for node in &self.nodes {
+            let Some(core) = self.world.core(*node) else { continue };
+            let open = core.commit_index() + 1..=core.last_index();
+            let terms = open.filter_map(|index| core.term_at(index)).collect();
+            self.logs.insert(*node, (core.commit_index(), terms));
+        }
+        let voters = self.members_at(self.chain.len() as u64).voters;
+        for witness in voters.iter().filter(|id| is_witness(*id)) {
+            let Some(forgotten) = self.world.core(witness).map(Raft::commit_index) else {
+                continue;
+            };
+            let holds = |id: &NodeId| !is_witness(*id) && self.holds(*id) >= forgotten;
+            let holders: NodeSet = voters.iter().filter(holds).collect();
+            let is_stored = protocol::quorum::reached(&voters, &holders);
+            assert!(
+                is_stored,
+                "{witness} may forget {forgotten}, which {holders:?} of {voters:?} hold"
+            );
+        }
     }
 
     fn output(&mut self, node: NodeId, output: Output) {
@@ -403,6 +456,7 @@ impl Trial {
             Output::Committed { entries } => self.committed(node, entries),
             Output::Leader { term, leading: true, .. } => {
                 self.seen.elections += 1;
+                self.seen.stood_in += u64::from(self.witnesses && is_witness(node));
                 let first = *self.leaders.entry(term).or_insert(node);
                 assert_eq!(first, node, "election safety: two leaders in term {term}");
                 self.leader_completeness();
@@ -410,6 +464,7 @@ impl Trial {
             Output::ReadReady { context, index } => {
                 let (asked, needed) = self.reads.remove(&context).expect("a read answered twice");
                 assert_eq!(asked, node, "a read answered by another node");
+                assert!(!self.witnesses || !is_witness(node), "a read of nothing");
                 assert!(index >= needed, "a stale read: {index} < {needed}");
                 self.seen.reads += 1;
             }
@@ -418,10 +473,13 @@ impl Trial {
             }
             Output::NeedChunk { to, transfer, seq } => {
                 let core = self.world.core(node).expect("it asks");
+                assert!(!core.is_a_witness(), "a snapshot of nothing");
                 // A view is frozen with chunk 0; the mark names it from then on.
                 let index = core.mark().index.max(core.log.base().index).max(1);
+                let is_hollow = core.is_witness(to);
+                let index = if is_hollow { core.commit_index() } else { index };
                 let mark = self.mark(index);
-                let (bytes, last) = ([0u8].as_slice().into(), seq + 1 == CHUNKS);
+                let (bytes, last) = ([0u8].as_slice().into(), seq + 1 == CHUNKS || is_hollow);
                 self.world.request(node, Request::Chunk { to, transfer, mark, seq, bytes, last });
             }
             Output::Chunk { mark, last: true, .. } => {
@@ -509,16 +567,23 @@ impl Trial {
         }
     }
 
-    /// Whether the group's members, as they are decided, have applied up to `goal`.
-    fn members_have(&self, goal: u64) -> bool {
+    /// Whether the group's members, as they are decided, have applied up to `goal`; witnesses wait for the lost.
+    fn members_have(&self, goal: u64, lost: Option<NodeId>) -> bool {
         let members = self.members_at(self.chain.len() as u64);
-        let have = |id: NodeId| self.applied[&id] >= goal;
+        let excused = |id: NodeId| lost.is_some_and(|lost| id == lost || is_witness(id));
+        let have = |id: NodeId| self.applied[&id] >= goal || excused(id);
         !members.is_joint() && members.members().iter().all(have)
     }
 
+    /// With witnesses the full replica that holds most is lost for good: the others must do without it.
     fn heal(&mut self) {
+        let may_go = |id: &NodeId| self.witnesses && self.faults && !is_witness(*id);
+        let lost = self.nodes.iter().copied().filter(may_go).max_by_key(|id| self.holds(*id));
         for node in self.nodes.clone() {
             self.restart(node);
+        }
+        if let Some(lost) = lost {
+            self.world.crash(lost);
         }
         self.mood.hop = 20;
         let (goal, mut context) = (self.chain.len() as u64 + 3, u64::MAX / 2);
@@ -541,7 +606,7 @@ impl Trial {
             }
             self.time();
             self.judge();
-            if self.applied.values().max() >= Some(&goal) && self.members_have(goal) {
+            if self.applied.values().max() >= Some(&goal) && self.members_have(goal, lost) {
                 self.logs_match();
                 return;
             }
@@ -585,6 +650,21 @@ pub(super) fn another(
     })
 }
 
+/// All others learn; once they do, one of them votes instead of a voter of its kind.
+fn replacement(prng: &mut Prng, now: &Configuration, nodes: &[NodeId], context: u64) -> Request {
+    let mut voters = now.voters.clone();
+    if !now.learners.is_empty() {
+        let comes = *prng.pick(&Vec::from_iter(now.learners.iter()));
+        let alike = Vec::from_iter(voters.iter().filter(|id| is_witness(*id) == is_witness(comes)));
+        if !alike.is_empty() {
+            voters.remove(*prng.pick(&alike));
+        }
+        voters.insert(comes);
+    }
+    let learners = nodes.iter().copied().filter(|id| !voters.contains(*id)).collect();
+    Request::Change { context, voters, learners }
+}
+
 /// What kind of world a seed is for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sort {
@@ -592,6 +672,8 @@ pub(super) struct Sort {
     pub faults: bool,
     /// Members change and leaders hand over.
     pub changes: bool,
+    /// Some replicas have no state.
+    pub witnesses: bool,
 }
 
 pub(super) fn run(seed: u64, sort: Sort, planted: Planted) -> Seen {
@@ -602,7 +684,7 @@ pub(super) fn run(seed: u64, sort: Sort, planted: Planted) -> Seen {
 fn random_worlds_are_safe_and_recover() {
     let mut sum = Seen::default();
     for seed in 0..300 {
-        sum.add(&run(seed, Sort { faults: true, changes: false }, Planted::NONE));
+        sum.add(&run(seed, Sort { faults: true, changes: false, witnesses: false }, Planted::NONE));
     }
     assert!(sum.elections > 300 && sum.committed > 3000 && sum.reads > 300, "{sum:?}");
     assert!(sum.truncated > 20 && sum.installed > 20 && sum.compactions > 300, "{sum:?}");
@@ -614,7 +696,7 @@ fn groups_whose_members_change_are_safe_and_recover() {
     let mut sum = Seen::default();
     for seed in 0..400 {
         let faults = seed % 4 > 0;
-        sum.add(&run(seed, Sort { faults, changes: true }, Planted::NONE));
+        sum.add(&run(seed, Sort { faults, changes: true, witnesses: false }, Planted::NONE));
     }
     assert!(sum.changes > 600 && sum.joint > 300 && sum.refused > 300, "{sum:?}");
     assert!(sum.handed_over > 100 && sum.removed > 30, "{sum:?}");
@@ -622,9 +704,19 @@ fn groups_whose_members_change_are_safe_and_recover() {
 }
 
 #[test]
+fn groups_with_a_witness_go_on_with_any_majority() {
+    let mut sum = Seen::default();
+    for seed in 0..240 {
+        let sort = Sort { faults: seed % 8 > 0, changes: seed % 3 > 0, witnesses: true };
+        sum.add(&run(seed, sort, Planted::NONE));
+    }
+    assert!(sum.stood_in > 200 && sum.joint > 40 && sum.installed > 100, "{sum:?}");
+}
+
+#[test]
 fn equal_seeds_give_equal_runs() {
     let digest = |seed| {
-        let sort = Sort { faults: true, changes: true };
+        let sort = Sort { faults: true, changes: true, witnesses: false };
         let mut trial = Trial::new(seed, sort, Planted::NONE);
         let mut into = protocol::Digest::default();
         for _ in 0..1000 {
@@ -667,3 +759,6 @@ pub(super) const CHANGE_MUTANTS: [Mutant; 8] = [
     Mutant::TransferWithoutLog,
     Mutant::LeaveJointEarly,
 ];
+
+/// Bugs found in worlds with witnesses. Two others take more coincidence than these bring about: they have scripts.
+pub(super) const WITNESS_MUTANTS: [Mutant; 1] = [Mutant::WitnessNeverStands];

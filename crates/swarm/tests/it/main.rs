@@ -16,6 +16,7 @@ mod seeds;
 mod sessions;
 mod shrinking;
 mod staleness;
+mod witnesses;
 
 use std::sync::Once;
 

@@ -1,0 +1,78 @@
+//! A replica that is a witness (`raft::witness`; `catalog::witness` places it). Its state is that of an empty keyspace:
+//! it passes over what is committed, so its snapshots are a few bytes, and all they do is let the log go.
+//!
+//! What it keeps for a replica that is away counts towards the node's ceiling of memory. There it takes no more
+//! entries: writes stop rather than rest on one disk.
+
+use crate::api::Event;
+use crate::contract::TableKind;
+use crate::group::Group;
+use crate::machine::Machine;
+use crate::message::{GroupId, Replica};
+use crate::seal::Chunks;
+use crate::state::Node;
+use crate::tables::LEAST_BACKLOG;
+use data::Db;
+use protocol::{Effects, Input};
+use stdx::{NodeId, Now};
+
+impl Replica {
+    /// Whether it has a vote and a log, but no keys.
+    pub fn is_witness(&self) -> bool {
+        self.keyspace.contract.is_witness(self.replica)
+    }
+
+    /// Where its keys are; none need no engine.
+    pub(crate) fn table(&self) -> TableKind {
+        if self.is_witness() { TableKind::Memory } else { self.keyspace.contract.table }
+    }
+}
+
+impl Group {
+    /// The nodes of the replicas that hold keys.
+    pub(crate) fn full_nodes(&self) -> impl Iterator<Item = NodeId> {
+        let members = self.info.keyspace.members.iter();
+        members.filter(|(replica, _)| !self.raft.is_witness(*replica)).map(|(_, node)| *node)
+    }
+}
+
+impl Node {
+    /// Whether the witness here drops a message for want of room; the leader sends it again. One that lets it forget
+    /// something only loses its entries: a new leader has no other way to say so.
+    pub(crate) fn has_no_room(
+        &mut self,
+        id: GroupId,
+        message: &mut raft::Message,
+        out: &mut Effects<Node>,
+    ) -> bool {
+        let raft::Message::Append { entries, commit, .. } = message else { return false };
+        let is_full = self.is_full();
+        let group = self.groups.get_mut(&id).expect("it has a message");
+        let bytes = group.raft.bytes_in_memory() as u64;
+        let is_full = is_full && bytes > LEAST_BACKLOG;
+        if !core::mem::replace(&mut group.told_full, is_full) && is_full {
+            let keyspace = group.info.keyspace.name.clone();
+            Node::event(out, Event::WitnessFull { keyspace, bytes });
+        }
+        if is_full {
+            entries.clear();
+        }
+        is_full && *commit <= group.raft.commit_index()
+    }
+
+    /// Gives the core a snapshot for the witness `to`: one chunk, of no view, that says how far this replica is.
+    pub(crate) fn send_mark(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        (to, transfer): (NodeId, u64),
+        out: &mut Effects<Node>,
+    ) {
+        let (mark, planted) = (self.groups[&id].applied_mark(), self.config.planted);
+        let mut hollow = Machine::keyspace(Db::new(self.config.max_value), planted);
+        hollow.skip_to(mark.index);
+        let bytes = Chunks::new(id, mark.index, planted).seal(&hollow.freeze(), true);
+        let request = raft::Request::Chunk { to, transfer, mark, seq: 0, bytes, last: true };
+        self.drive(now, id, Input::Request(request), out);
+    }
+}
