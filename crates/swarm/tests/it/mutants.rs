@@ -70,7 +70,7 @@ fn run(mutant: Mutant, seed: u64) -> Report {
 }
 
 /// Whether a check has found something. One that gave up has not.
-fn fails(report: &Report) -> bool {
+pub(crate) fn fails(report: &Report) -> bool {
     !matches!(report.verdict, Verdict::Ok | Verdict::Undecided(_))
 }
 

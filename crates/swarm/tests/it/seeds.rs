@@ -179,6 +179,8 @@ fn leases_hold_while_clocks_keep_to_the_bound() {
     }
     let planted = Planted::one(Mutant::ReadWithoutQuorum);
     let options = Options { planted, profile, witness: false, ..Options::default() };
-    let found = (0..40).filter(|seed| !run_seed(*seed, options).verdict.is_ok()).count();
+    // A checker that gives up has found nothing. From the far end: the history of seed 10 takes it two minutes.
+    let finds = |seed: &u64| crate::mutants::fails(&run_seed(*seed, options));
+    let found = (0..40).rev().filter(finds).take(5).count();
     assert!(found > 4, "a leader that asks nobody was found in {found} of 40 seeds only");
 }
