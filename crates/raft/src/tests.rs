@@ -14,7 +14,7 @@ mod world;
 
 #[test]
 fn scripts_print_what_they_say() {
-    scripts::check("testdata", 29, |text| sim::script::run(&language::Words::default(), text, 1));
+    scripts::check("testdata", 30, |text| sim::script::run(&language::Words::default(), text, 1));
 }
 
 #[test]
