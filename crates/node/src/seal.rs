@@ -14,9 +14,9 @@
 use crate::message::GroupId;
 use crate::proposal::Proposal;
 use core::fmt;
-use crc32c::{crc32c, crc32c_append};
 use raft::{Kind, Message};
 use stdx::{Bytes, Mutant, Planted, WallClock};
+use storage::{crc32c, crc32c_append};
 use wire::{Reader, Wire, WireError};
 
 /// The bytes of the longest number, and of every number in a sealed head.

@@ -119,8 +119,10 @@ impl FileDisk {
     }
 
     fn failed(&self, verb: &'static str, file: &str) -> impl FnOnce(io::Error) -> DiskError {
-        let file = self.folder.join(file).display().to_string();
-        move |e| DiskError { verb, file, reason: e.to_string() }
+        move |e| {
+            let file = self.folder.join(file).display().to_string();
+            DiskError { verb, file, reason: e.to_string() }
+        }
     }
 
     fn handle(&mut self, verb: &'static str, file: &str, create: bool) -> Result<&File, DiskError> {

@@ -309,7 +309,6 @@ async fn receive<P: Served>(
     from: NodeId,
     shard: &Shard<P>,
 ) -> LinkError {
-    let mut buffer = vec![0; READ_BYTES];
     loop {
         loop {
             match frames.next() {
@@ -322,9 +321,9 @@ async fn receive<P: Served>(
                 Err(e) => return LinkError::Frame(e),
             }
         }
-        match reading.read(&mut buffer).await {
+        match reading.read(frames.room(READ_BYTES)).await {
             Ok(0) => return LinkError::Closed,
-            Ok(n) => frames.feed(&buffer[..n]),
+            Ok(n) => frames.filled(n),
             Err(e) => return LinkError::Io(e),
         }
     }

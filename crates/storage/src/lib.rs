@@ -7,6 +7,7 @@
 //!
 //! | file | what |
 //! | --- | --- |
+//! | `checksum` | [`crc32c`]: of everything that is stored |
 //! | `disk` | [`Disk`]: the blocking verbs over named files |
 //! | `log` | [`Log`]: append, sync, release, replay; one per node, one sync for all its groups |
 //! | `log/layout` | the bytes of a batch on disk, and their checksums |
@@ -31,10 +32,12 @@
 //! - A frozen view shows exactly what the table held when it was frozen.
 #![forbid(unsafe_code)]
 
+mod checksum;
 pub mod disk;
 pub mod log;
 pub mod table;
 
+pub use checksum::{crc32c, crc32c_append};
 pub use disk::{Disk, DiskError};
 pub use log::{Damage, GroupMask, Log, LogConfig, LogError, Recovery, Torn};
 pub use table::{

@@ -157,18 +157,18 @@ impl Wire for u64 {
     }
     fn decode(from: &mut Reader<'_>) -> Result<u64, WireError> {
         let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
-            let byte = u8::decode(from)?;
-            let bits = u64::from(byte & 0x7f);
-            if shift == 63 && bits > 1 {
+        // The reader moves once: byte by byte, each read would wait for the write before it.
+        for (at, byte) in from.rest.iter().enumerate() {
+            if at == 9 && *byte > 1 {
                 return Err(WireError::Invalid("u64"));
             }
-            value |= bits << shift;
+            value |= u64::from(byte & 0x7f) << (7 * at);
             if byte & 0x80 == 0 {
+                from.rest = &from.rest[at + 1..];
                 return Ok(value);
             }
         }
-        Err(WireError::Invalid("u64"))
+        Err(WireError::Truncated)
     }
 }
 

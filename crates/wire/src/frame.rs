@@ -83,6 +83,8 @@ pub struct FrameReader {
     bytes: Vec<u8>,
     /// How far `bytes` has been read.
     at: usize,
+    /// Where what came ends: the rest is room.
+    end: usize,
     max: usize,
     failed: Option<FrameError>,
 }
@@ -96,20 +98,32 @@ impl Default for FrameReader {
 impl FrameReader {
     /// A reader that refuses bodies longer than `max`.
     pub fn new(max: usize) -> FrameReader {
-        FrameReader { bytes: Vec::new(), at: 0, max, failed: None }
+        FrameReader { bytes: Vec::new(), at: 0, end: 0, max, failed: None }
     }
 
     /// Adds what came. Take all frames with [`FrameReader::next`] before adding more, and no more than one
     /// unfinished frame is ever held.
     pub fn feed(&mut self, bytes: &[u8]) {
-        if self.at == self.bytes.len() {
-            self.bytes.clear();
-            self.at = 0;
-        } else if self.at > SLACK {
-            self.bytes.drain(..self.at);
-            self.at = 0;
+        self.room(bytes.len()).copy_from_slice(bytes);
+        self.filled(bytes.len());
+    }
+
+    /// A place for so many bytes, to read a socket into: [`FrameReader::feed`] without its copy.
+    pub fn room(&mut self, len: usize) -> &mut [u8] {
+        if self.at == self.end || self.at > SLACK {
+            self.bytes.copy_within(self.at..self.end, 0);
+            (self.at, self.end) = (0, self.held());
         }
-        self.bytes.extend_from_slice(bytes);
+        if self.bytes.len() < self.end + len {
+            self.bytes.resize(self.end + len, 0);
+        }
+        &mut self.bytes[self.end..][..len]
+    }
+
+    /// So many bytes came into the last [`FrameReader::room`].
+    pub fn filled(&mut self, len: usize) {
+        self.end += len;
+        assert!(self.end <= self.bytes.len(), "more came than there was room for");
     }
 
     /// The next whole frame; `None` until more comes. An error stays.
@@ -118,8 +132,8 @@ impl FrameReader {
         if let Some(error) = self.failed {
             return Err(error);
         }
-        assert!(self.at <= self.bytes.len(), "read past the end");
-        let rest = &self.bytes[self.at..];
+        assert!(self.at <= self.end, "read past the end");
+        let rest = &self.bytes[self.at..self.end];
         let Some((header, rest)) = rest.split_first_chunk::<HEADER>() else { return Ok(None) };
         let [a, b, c, d, kind, version] = *header;
         let len = usize::try_from(u32::from_le_bytes([a, b, c, d])).unwrap_or(usize::MAX);
@@ -139,7 +153,7 @@ impl FrameReader {
 
     /// How many bytes wait for the rest of their frame.
     pub fn held(&self) -> usize {
-        self.bytes.len() - self.at
+        self.end - self.at
     }
 }
 

@@ -26,6 +26,7 @@
 //! before is described once more, so that a lost header does not leave every group under suspicion.
 
 use super::{GroupMask, LogError};
+use crate::{crc32c, crc32c_append};
 use stdx::Position;
 use wire::Batch;
 
@@ -100,7 +101,7 @@ impl Header {
         out.extend_from_slice(&self.before.first.0.to_le_bytes());
         out.extend_from_slice(&self.before.groups.0.to_le_bytes());
         assert_eq!(out.len() - at, HEADER, "the header's size is fixed");
-        let crc = crc32c::crc32c(&out[at..]);
+        let crc = crc32c(&out[at..]);
         out[at + 12..at + 16].copy_from_slice(&crc.to_le_bytes());
     }
 
@@ -109,9 +110,9 @@ impl Header {
         if bytes.len() < HEADER || bytes[..8] != MAGIC {
             return Parsed::Nothing;
         }
-        let mut crc = crc32c::crc32c(&bytes[..12]);
-        crc = crc32c::crc32c_append(crc, &[0; 4]);
-        crc = crc32c::crc32c_append(crc, &bytes[16..HEADER]);
+        let mut crc = crc32c(&bytes[..12]);
+        crc = crc32c_append(crc, &[0; 4]);
+        crc = crc32c_append(crc, &bytes[16..HEADER]);
         if crc != u32_at(bytes, 12) {
             return Parsed::Nothing;
         }
@@ -242,9 +243,9 @@ pub(crate) fn encode(batch: &Batch, place: Place, out: &mut Vec<u8>) -> Result<B
 }
 
 fn content_crc(segment: u64, offset: u64, content: &[u8]) -> u32 {
-    let crc = crc32c::crc32c(&segment.to_le_bytes());
-    let crc = crc32c::crc32c_append(crc, &offset.to_le_bytes());
-    crc32c::crc32c_append(crc, content)
+    let crc = crc32c(&segment.to_le_bytes());
+    let crc = crc32c_append(crc, &offset.to_le_bytes());
+    crc32c_append(crc, content)
 }
 
 /// Group and bytes of each record of a content; `None` once where it does not add up.

@@ -54,7 +54,7 @@ impl<D: Disk> File<D> {
         for (at, block) in (first..).zip(into.chunks_exact_mut(BLOCK)) {
             match sums[index(at)] {
                 None => block.fill(0),
-                Some(sum) if sum == crc32c::crc32c(block) => {}
+                Some(sum) if sum == crate::crc32c(block) => {}
                 Some(_) => {
                     let offset = at * BLOCK_BYTES;
                     let text = format!("{}: offset {offset} is not what was written", self.name);
@@ -125,7 +125,7 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
         let at = first * BLOCK_BYTES;
         self.disk.lock().write_at(&self.name, at, blocks).map_err(failed)?;
         for (at, block) in (index(first)..).zip(blocks.chunks_exact(BLOCK)) {
-            held.sums[at] = Some(crc32c::crc32c(block));
+            held.sums[at] = Some(crate::crc32c(block));
         }
         Ok(())
     }

@@ -14,6 +14,21 @@ pub(super) enum Key {
     Long(Box<[u8]>),
 }
 
+impl Key {
+    /// Whether it is `other`. Most keys are two words that overlap, and a call of `memcmp` costs several times that.
+    pub(super) fn is(&self, other: &[u8]) -> bool {
+        fn ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
+            a.first_chunk::<N>() == b.first_chunk() && a.last_chunk::<N>() == b.last_chunk()
+        }
+        match self.len() {
+            len if len != other.len() => false,
+            8..=16 => ends::<8>(self, other),
+            17..=32 => ends::<16>(self, other),
+            _ => **self == *other,
+        }
+    }
+}
+
 impl From<&[u8]> for Key {
     fn from(key: &[u8]) -> Key {
         let mut short = [0; SHORT];
@@ -37,3 +52,6 @@ impl Deref for Key {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

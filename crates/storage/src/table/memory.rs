@@ -34,7 +34,7 @@ pub(super) struct Slot<E> {
 
 impl<E> Slot<E> {
     fn is(&self, hash: u64, key: &[u8]) -> bool {
-        self.hash == hash && *self.key == *key
+        self.hash == hash && self.key.is(key)
     }
 }
 
@@ -269,7 +269,10 @@ impl<E: Weigh> Map<E> {
         }
         let mut slots = [None; TOUCHED];
         for ((slot, bucket), hash) in slots.iter_mut().zip(buckets).zip(hashes) {
-            *slot = bucket.and_then(|it| it.likely(*hash)).inspect(|slot| prefetch(*slot));
+            let Some(bucket) = bucket else { continue };
+            *slot = bucket.likely(*hash);
+            // A key that is not there may be about to come, which moves the others.
+            slot.map_or_else(|| prefetch(&bucket.slots[..]), prefetch);
         }
         slots[..hashes.len()].iter().flatten().for_each(|slot| slot.entry.touch());
     }

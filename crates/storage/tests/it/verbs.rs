@@ -207,7 +207,7 @@ fn a_log_of_a_newer_version_is_refused_not_cut() {
     disk.read_at("wal-000001", 0, &mut header).unwrap();
     header[8] = 2;
     header[12..16].fill(0);
-    let crc = crc32c::crc32c(&header);
+    let crc = storage::crc32c(&header);
     header[12..16].copy_from_slice(&crc.to_le_bytes());
     disk.write_at("wal-000001", 0, &header).unwrap();
     let why = Log::open(disk, config(4096)).unwrap_err();

@@ -34,7 +34,9 @@ fn any_split_gives_the_same_frames() {
         while !rest.is_empty() {
             let most = if prng.chance(1, 2) { 9 } else { 70_000 };
             let (piece, after) = rest.split_at(rest.len().min(1 + prng.index(most)));
-            reader.feed(piece);
+            // As a socket, which seldom fills what it is offered.
+            reader.room(piece.len() + prng.index(most))[..piece.len()].copy_from_slice(piece);
+            reader.filled(piece.len());
             all(&mut reader, &mut got).unwrap();
             rest = after;
         }
