@@ -4,9 +4,9 @@
 //!
 //! A round costs three nodes a sync and several wake-ups whatever it carries, so few large ones let the processors do
 //! more. While some are on their way to a majority, the writes that arrive wait until they are as many as those under
-//! way, or until nothing is: few clients are not kept waiting, and many make rounds of half their number. Far
-//! replicas would make them wait for up to two round trips instead of one; so one more round may be under way for
-//! each [`ROUND_TRIP`] that a round takes at its best.
+//! way, or until nothing is: few clients are not kept waiting, and many make rounds of half their number, one
+//! after the other ([`FEW`]). Far replicas would make them wait for up to two round trips instead of one; so one more
+//! round may be under way for each [`ROUND_TRIP`] that a round takes at its best.
 //!
 //! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
 
@@ -22,6 +22,10 @@ use stdx::{Duration, Instant, Mutant, Now, Planted};
 const ENOUGH: usize = 64 << 10;
 /// Rounds that are shorter overlap only for as many writes as are under way.
 const ROUND_TRIP: Duration = Duration::from_millis(3);
+/// And not behind more than so many, or than one for each [`EACH`] that a round takes: to answer those takes the leader
+/// as long as their round did, so the next is over by then, however late it began.
+const FEW: u128 = 16;
+const EACH: Duration = Duration::from_micros(50);
 /// More rounds are never under way.
 const MOST: u128 = 16;
 
@@ -64,10 +68,11 @@ impl Rounds {
     /// Whether another may begin with so many writes; everything up to `commit` is committed.
     fn may_begin(&self, writes: usize, commit: u64) -> bool {
         let entries = self.under_way.back().map_or(0, |(last, _)| last.saturating_sub(commit));
-        if writes as u64 >= entries {
+        let shortest = self.shortest.unwrap_or_default().as_nanos();
+        if writes as u64 >= entries && u128::from(entries) <= FEW.max(shortest / EACH.as_nanos()) {
             return true;
         }
-        let more = self.shortest.unwrap_or_default().as_nanos() / ROUND_TRIP.as_nanos();
+        let more = shortest / ROUND_TRIP.as_nanos();
         (self.under_way.len() as u128) < (1 + more).min(MOST)
     }
 }
@@ -178,3 +183,6 @@ impl Group {
         self.rounds.committed(now, self.raft.commit_index());
     }
 }
+
+#[cfg(test)]
+mod tests;

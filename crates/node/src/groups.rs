@@ -1,6 +1,7 @@
 //! Driving the replicas: inputs to their cores, what the cores say, entries applied.
 
 mod ahead;
+mod leisure;
 mod reads;
 
 use crate::api::Event;
@@ -13,13 +14,12 @@ use crate::seal;
 use crate::state::{Node, Timer};
 use ahead::Ahead;
 use alloc::collections::VecDeque;
+use leisure::Allowance;
+pub(crate) use leisure::Leisure;
 use protocol::{Effects, Input, Protocol};
 use raft::{Entry, Kind, Raft};
 use stdx::{NodeId, Now, Position};
 
-/// One step applies no more entries once they had this many bytes: a node that has much to catch up with must
-/// still send heartbeats.
-const APPLY_BYTES: usize = 256 << 10;
 /// Entries of so many bytes are applied a turn after their commit: disks and peers get this turn's work first, and do
 /// it meanwhile.
 const LATER_BYTES: usize = 16 << 10;
@@ -250,7 +250,7 @@ impl Node {
         group.round_trips(now.mono);
         // Who hands over must answer while it leads, and a move goes on only when all is applied.
         if bytes >= LATER_BYTES && !group.raft.is_handing_over() && !self.catalog().is_moving(id) {
-            self.apply_later(id, out);
+            self.apply_later(now, id, out);
         }
         self.rebuilt(now, id, out); // If it waited for these.
         self.apply(now, id, out);
@@ -259,7 +259,8 @@ impl Node {
     /// Applies what is committed, until a key must be loaded; then what waited for it.
     pub(crate) fn apply(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let planted = self.config.planted;
-        let (mut applied, mut bytes, mut ahead) = (false, 0, Ahead::default());
+        let mut left = if self.has_leisure(now, id) { Allowance::SLICE } else { Allowance::STEP };
+        let (mut applied, mut ahead) = (false, Ahead::default());
         let limit = self.cache_limit();
         loop {
             let wants = self.wants(id);
@@ -267,12 +268,12 @@ impl Node {
             if group.paused.is_some() || group.applying || group.is_behind(limit) {
                 break;
             }
-            if bytes > APPLY_BYTES && !group.queue.is_empty() {
-                self.apply_later(id, out);
+            if left.is_spent() && !group.queue.is_empty() {
+                self.apply_later(now, id, out);
                 break;
             }
             let Some(entry) = group.queue.pop_front() else { break };
-            bytes += entry.bytes();
+            left.spend(&entry);
             let (Kind::Command(payload), false) = (&entry.kind, group.info.is_witness()) else {
                 group.machine.skip(entry.index);
                 group.applied_term = entry.term;
@@ -280,7 +281,7 @@ impl Node {
                 self.sum_if_due(id, out);
                 continue;
             };
-            let proposal = match ahead.open(group, (entry.index, payload), planted) {
+            let proposal = match ahead.open(group, (entry.index, payload), left, planted) {
                 Ok(proposal) => proposal,
                 // It would differ from every replica that can read it: serving no more is the only safe answer.
                 Err(broken) => {
@@ -337,7 +338,8 @@ impl Node {
         self.maybe_snapshot(id, out);
     }
 
-    fn apply_later(&mut self, id: GroupId, out: &mut Effects<Node>) {
+    fn apply_later(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        self.leisure.gives_way = self.has_leisure(now, id);
         let group = self.groups.get_mut(&id).expect("it has entries to apply");
         if !core::mem::replace(&mut group.applying, true) {
             // Early: it promises nothing.
@@ -347,6 +349,7 @@ impl Node {
 
     /// The next turn has come for a group that had more to apply than one step may.
     pub(crate) fn go_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        self.leisure.gives_way = false;
         if let Some(group) = self.groups.get_mut(&id) {
             group.applying = false;
             self.apply(now, id, out);

@@ -19,7 +19,7 @@
 //! | `peers` | who is alive, for groups without anything to do |
 //! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node; or as an operator says |
 //! | `census` | what is known of all groups without a look at each |
-//! | `group`, `groups` | a replica: consensus core, state machine, reads; how they are driven |
+//! | `group`, `groups` | a replica: consensus core, state machine, reads; how they are driven, or at leisure |
 //! | `answers` | gateways that ask them, and what they hear |
 //! | `clocks` | whose clock is wrong, and what is kept from it |
 //! | `rates` | whose clock runs too fast or too slow for leases |

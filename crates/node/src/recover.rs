@@ -89,6 +89,7 @@ pub(crate) fn rebuild(
         clocks: Default::default(),
         rates: Default::default(),
         leaders: Default::default(),
+        leisure: Default::default(),
         throttle: Default::default(),
         timers: Default::default(),
         rng,

@@ -57,6 +57,7 @@ pub struct Node {
     pub(crate) alive: crate::peers::Peers,
     pub(crate) liveness: crate::liveness::Liveness,
     pub(crate) leaders: Leaders,
+    pub(crate) leisure: crate::groups::Leisure,
     pub(crate) clocks: crate::clocks::Clocks,
     pub(crate) rates: crate::rates::Rates,
     pub(crate) throttle: Throttle,

@@ -29,6 +29,7 @@ impl Protocol for Node {
             return;
         }
         self.steps += 1;
+        self.leisure.note(now, &input);
         match input {
             Input::Message { from, message } => self.packet_from(now, from, message, out),
             Input::Request(Request::Open { conn, address }) => self.open(now, conn, address),

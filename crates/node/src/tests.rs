@@ -30,6 +30,7 @@ mod hostile_again;
 mod language;
 mod leaders;
 mod leaving;
+mod leisure;
 mod levels;
 mod liveness;
 mod many;

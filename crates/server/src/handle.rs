@@ -2,13 +2,14 @@
 
 use crate::brake::Braked;
 use crate::disk::FileDisk;
+use crate::events::report;
 use crate::greeting::Identity;
 use crate::journal::{Journal, LogThread};
 use crate::links::Links;
 use crate::metrics::LogMetrics;
 use crate::options::{Addresses, NodeOptions, StartError};
 use crate::peer::Inbound;
-use crate::shard::{Parts, Served, Shard, Turns, report};
+use crate::shard::{Parts, Served, Shard, Turns};
 use crate::tables::{self, TableThread};
 use crate::tls::Tls;
 use crate::{client, clock, etcd, http, peer};

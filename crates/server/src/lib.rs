@@ -11,6 +11,8 @@
 //! | `options` | [`NodeOptions`]: what a node is started with; [`StartError`] |
 //! | `handle` | [`Listeners`], [`start`], [`NodeHandle`]: the threads of a node, from outside |
 //! | `shard` | the loop around [`protocol::Host`]: inputs in, actions out, in order |
+//! | `courtesy` | others have the processor first while nobody waits for the node |
+//! | `events` | what a node tells its operator |
 //! | `journal` | the log thread |
 //! | `tables` | the thread of the tables on disk |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
@@ -36,8 +38,10 @@ mod brake;
 mod client;
 mod clock;
 mod conn;
+mod courtesy;
 mod disk;
 mod etcd;
+mod events;
 mod greeting;
 mod handle;
 mod http;

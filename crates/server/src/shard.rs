@@ -4,13 +4,15 @@ use crate::alarm::Alarm;
 use crate::client::READ_BYTES;
 use crate::clock;
 use crate::conn::Conn;
+use crate::courtesy::Courtesy;
+use crate::events;
 use crate::handle::Progress;
 use crate::journal::{Job, LogThread};
 use crate::lines::Lines;
 use crate::links::Links;
 use crate::outbound::Outbound;
 use crate::tables::TableThread;
-use node::{ConnId, Event, Output, Request, Status};
+use node::{ConnId, Output, Request, Status};
 use protocol::{Action, Host, Protocol};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -36,6 +38,11 @@ pub(crate) trait Served: Protocol<Request = Request, Output = Output> + 'static 
         self.status(now).ready
     }
 
+    /// Whether nobody waits for its next turn, so that others may have the processor first.
+    fn gives_way(&self) -> bool {
+        false
+    }
+
     /// Whether it is still handing over what it led when it heard [`Request::Resign`].
     fn is_resigning(&self) -> bool {
         false
@@ -49,6 +56,10 @@ impl Served for node::Node {
 
     fn is_ready(&self, _: Now) -> bool {
         node::Node::is_ready(self)
+    }
+
+    fn gives_way(&self) -> bool {
+        node::Node::gives_way(self)
     }
 
     fn is_resigning(&self) -> bool {
@@ -175,6 +186,7 @@ pub(crate) struct Turns<P: Protocol> {
     progress: Progress,
     told_ready: bool,
     alarm: Alarm,
+    courtesy: Courtesy,
     /// By how much the wall clock may be off.
     clock_error: Duration,
 }
@@ -198,6 +210,7 @@ impl<P: Served> Turns<P> {
             progress,
             told_ready: false,
             alarm: Alarm::new(),
+            courtesy: Courtesy::default(),
             clock_error,
         }
     }
@@ -289,6 +302,9 @@ impl<P: Served> Turns<P> {
     /// Until there is something to do. If there is already, sockets are served before the next turn.
     async fn wait(&mut self) {
         if self.shard.host.borrow().ready() {
+            if self.shard.host.borrow().core().gives_way() {
+                self.courtesy.give_way();
+            }
             return tokio::task::yield_now().await;
         }
         self.alarm.set(self.shard.host.borrow().deadline());
@@ -391,7 +407,7 @@ impl<P: Served> Turns<P> {
                 }
             }
             Output::Table(ask) => self.tables.ask(ask),
-            Output::Event(event) => report(event),
+            Output::Event(event) => events::report(event),
             Output::Neighbours(neighbours) => self.shard.links.follow(neighbours),
             Output::Dismissed => {
                 tracing::warn!("{}", node::OpenError::Dismissed);
@@ -419,69 +435,4 @@ fn heard(answer: Result<Answer, String>) -> Answer {
         tracing::error!(reason, "a table on disk failed: stopping; the log has all that it held");
         std::process::abort()
     })
-}
-
-/// Says what happened to whoever reads the log.
-pub(crate) fn report(event: Event) {
-    use tracing::{error, info, warn};
-    match event {
-        Event::Leader { keyspace, term, leader: Some(leader) } => {
-            info!(keyspace, term, %leader, "leader");
-        }
-        Event::Leader { keyspace, term, leader: None } => {
-            info!(keyspace, term, "no leader known");
-        }
-        Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
-        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted: moved"),
-        Event::Snapshot { keyspace, index, bytes, received } => {
-            info!(keyspace, index, bytes, received, "snapshot");
-        }
-        Event::PeerRefused { peer, reason } => error!(%peer, reason, "peer refused"),
-        Event::MessageDamaged { peer, keyspace, reason } => {
-            error!(%peer, keyspace, reason, "damaged on its way: dropped");
-        }
-        Event::TornTail { place } => {
-            warn!(place, "cut off a write that a crash interrupted; it was never acknowledged");
-        }
-        Event::Diverged { keyspace, index } => {
-            error!(
-                keyspace,
-                index, "this replica differs from a majority: not served, being rebuilt"
-            );
-        }
-        Event::Rebuilt { keyspace, index } => {
-            warn!(keyspace, index, "a replica that had diverged is rebuilt from the leader");
-        }
-        Event::NoMajority { keyspace, index } => {
-            error!(
-                keyspace,
-                index, "replicas differ and no majority agrees: restore or rebuild by hand"
-            );
-        }
-        Event::WitnessFull { keyspace, bytes } => error!(
-            keyspace,
-            bytes,
-            "the witness has no room for more: bring back the replica that is away, or raise `memory` here"
-        ),
-        Event::Clock { ahead_ms: Some(ahead_ms) } => error!(
-            ahead_ms,
-            "the clock of this node is wrong: it leads nothing, and stamps no writes; see to its time service"
-        ),
-        Event::Clock { ahead_ms: None } => warn!("the clock of this node is right again"),
-        Event::ClockRate { node, faster_ppm: Some(faster_ppm) } => {
-            error!(%node, faster_ppm, "its clock runs apart from the one here: no lease rests on it");
-        }
-        Event::ClockRate { node, .. } => {
-            warn!(%node, "its clock runs as the one here again");
-        }
-        Event::SumWrong { keyspace } => {
-            error!(keyspace, "the digest of a table was not that of its entries; made anew");
-        }
-        Event::SlowListener { client, bytes } => {
-            warn!(client, bytes, "closed: it does not read what is published fast enough");
-        }
-        Event::Damaged { keyspace, place } => {
-            error!(keyspace, place, "damaged: replica not served");
-        }
-    }
 }

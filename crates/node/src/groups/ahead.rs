@@ -1,6 +1,7 @@
 //! Entries are opened a few ahead of their turn, so that their keys come from memory together
 //! ([`data::Db::touch`]): an unpipelined client's entry has one key, and by itself would wait for it three times.
 
+use super::Allowance;
 use crate::group::Group;
 use crate::proposal::{Item, Proposal};
 use crate::seal::{self, Broken};
@@ -10,7 +11,7 @@ use stdx::{Bytes, Planted};
 
 /// No further entry is opened once those ahead have so many commands.
 const COMMANDS: usize = 16;
-/// Nor one with which they would have more bytes: what is opened and not applied in this step is opened again.
+/// Nor one with which they would have more bytes: it would push the first out of the processor's caches.
 const BYTES: usize = 16 << 10;
 
 /// Committed entries of one group that are opened and not applied, by index.
@@ -18,11 +19,13 @@ const BYTES: usize = 16 << 10;
 pub(super) struct Ahead(VecDeque<(u64, Proposal)>);
 
 impl Ahead {
-    /// What the entry at `index` proposes, which was just taken from the group's queue.
+    /// What the entry at `index` proposes, which was just taken from the group's queue. Behind it this step applies
+    /// what is `left`: what is opened and not applied in it is opened again.
     pub(super) fn open(
         &mut self,
         group: &Group,
         (index, payload): (u64, &Bytes),
+        mut left: Allowance,
         planted: Planted,
     ) -> Result<Proposal, Broken> {
         if let Some((_, proposal)) = self.0.pop_front_if(|(opened, _)| *opened == index) {
@@ -34,9 +37,10 @@ impl Ahead {
         for entry in group.queue.iter().take(COMMANDS) {
             let Kind::Command(payload) = &entry.kind else { break };
             bytes += payload.len();
-            if commands >= COMMANDS || bytes > BYTES {
+            if commands >= COMMANDS || bytes > BYTES || left.is_spent() {
                 break;
             }
+            left.spend(entry);
             // One that is broken is found when its turn comes: those before it count.
             let Ok(next) = seal::open(group.info.group, payload, planted) else { break };
             commands += items(&next).len();

@@ -13,7 +13,7 @@ const CLIENTS: u64 = 20;
 const TIMES: u64 = 10;
 
 /// A trio whose `leader` has as many clients as may write.
-fn crowded(config: impl Fn(u64) -> Config) -> (Trio, usize) {
+pub(super) fn crowded(config: impl Fn(u64) -> Config) -> (Trio, usize) {
     let mut trio = Trio::with(256 << 10, config);
     assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
     let leads = |n: &usize| {

@@ -1,0 +1,68 @@
+//! What a node tells its operator, as lines of the log.
+
+use node::Event;
+use tracing::{error, info, warn};
+
+/// Says what happened to whoever reads the log.
+pub(crate) fn report(event: Event) {
+    match event {
+        Event::Leader { keyspace, term, leader: Some(leader) } => {
+            info!(keyspace, term, %leader, "leader");
+        }
+        Event::Leader { keyspace, term, leader: None } => {
+            info!(keyspace, term, "no leader known");
+        }
+        Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
+        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted: moved"),
+        Event::Snapshot { keyspace, index, bytes, received } => {
+            info!(keyspace, index, bytes, received, "snapshot");
+        }
+        Event::PeerRefused { peer, reason } => error!(%peer, reason, "peer refused"),
+        Event::MessageDamaged { peer, keyspace, reason } => {
+            error!(%peer, keyspace, reason, "damaged on its way: dropped");
+        }
+        Event::TornTail { place } => {
+            warn!(place, "cut off a write that a crash interrupted; it was never acknowledged");
+        }
+        Event::Diverged { keyspace, index } => {
+            error!(
+                keyspace,
+                index, "this replica differs from a majority: not served, being rebuilt"
+            );
+        }
+        Event::Rebuilt { keyspace, index } => {
+            warn!(keyspace, index, "a replica that had diverged is rebuilt from the leader");
+        }
+        Event::NoMajority { keyspace, index } => {
+            error!(
+                keyspace,
+                index, "replicas differ and no majority agrees: restore or rebuild by hand"
+            );
+        }
+        Event::WitnessFull { keyspace, bytes } => error!(
+            keyspace,
+            bytes,
+            "the witness has no room for more: bring back the replica that is away, or raise `memory` here"
+        ),
+        Event::Clock { ahead_ms: Some(ahead_ms) } => error!(
+            ahead_ms,
+            "the clock of this node is wrong: it leads nothing, and stamps no writes; see to its time service"
+        ),
+        Event::Clock { ahead_ms: None } => warn!("the clock of this node is right again"),
+        Event::ClockRate { node, faster_ppm: Some(faster_ppm) } => {
+            error!(%node, faster_ppm, "its clock runs apart from the one here: no lease rests on it");
+        }
+        Event::ClockRate { node, .. } => {
+            warn!(%node, "its clock runs as the one here again");
+        }
+        Event::SumWrong { keyspace } => {
+            error!(keyspace, "the digest of a table was not that of its entries; made anew");
+        }
+        Event::SlowListener { client, bytes } => {
+            warn!(client, bytes, "closed: it does not read what is published fast enough");
+        }
+        Event::Damaged { keyspace, place } => {
+            error!(keyspace, place, "damaged: replica not served");
+        }
+    }
+}
