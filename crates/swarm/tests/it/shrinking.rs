@@ -12,11 +12,14 @@ fn options(mutant: Mutant) -> Options {
     Options { planted, witness: false, profile, workload, ..Options::default() }
 }
 
-/// The plan of the first seed that finds a bug.
+/// The plans of the seeds that find a bug.
+fn all_failing(mutant: Mutant) -> impl Iterator<Item = Plan> {
+    let plans = (0..500).map(move |seed| Plan::of(seed, &options(mutant)));
+    plans.filter(|plan| !run_plan(plan, 0).verdict.is_ok())
+}
+
 fn failing(mutant: Mutant) -> Plan {
-    let mut plans = (0..500).map(|seed| Plan::of(seed, &options(mutant)));
-    let found = plans.find(|plan| !run_plan(plan, 0).verdict.is_ok());
-    found.unwrap_or_else(|| panic!("{mutant:?} hides in 500 seeds"))
+    all_failing(mutant).next().unwrap_or_else(|| panic!("{mutant:?} hides in 500 seeds"))
 }
 
 #[test]
@@ -54,13 +57,24 @@ fn leaving_one_thing_out_changes_nothing_before_it() {
     }
 }
 
-/// The plan shrinks to a handful, fails in the same way each time, and not without the bug.
+fn shrunk(plan: &Plan) -> Plan {
+    shrink(plan, 1_000, &mut |_| {}).expect("it fails").plan
+}
+
 fn shrinks(mutant: Mutant, most_faults: usize, most_requests: usize) {
     crate::quiet();
     let plan = failing(mutant);
-    let first = run_plan(&plan, 0);
-    let shrunk = shrink(&plan, 1_000, &mut |_| {}).expect("it fails");
-    let small = shrunk.plan;
+    is_shrunk(mutant, (&plan, &shrunk(&plan)), most_faults, most_requests);
+}
+
+/// The `small` plan is a handful, fails in the same way each time, and not without the bug.
+fn is_shrunk(
+    mutant: Mutant,
+    (plan, small): (&Plan, &Plan),
+    most_faults: usize,
+    most_requests: usize,
+) {
+    let first = run_plan(plan, 0);
     let (faults, requests) = (small.faults.len(), small.requests.len());
     assert!(faults <= most_faults, "{mutant:?}: {faults} of {} faults", plan.faults.len());
     assert!(
@@ -69,10 +83,10 @@ fn shrinks(mutant: Mutant, most_faults: usize, most_requests: usize) {
         plan.requests.len()
     );
     assert!(small.setup.world.nodes <= plan.setup.world.nodes);
-    let report = run_plan(&small, usize::MAX);
+    let report = run_plan(small, usize::MAX);
     assert_eq!(report.verdict.sort(), first.verdict.sort(), "{mutant:?}");
-    assert_eq!(report, run_plan(&small, usize::MAX), "{mutant:?}: ran differently the second time");
-    let told = story(&small, &report);
+    assert_eq!(report, run_plan(small, usize::MAX), "{mutant:?}: ran differently the second time");
+    let told = story(small, &report);
     assert!(told.len() <= 60, "{mutant:?}: a story of {} lines", told.len());
     assert!(told.iter().any(|line| line.starts_with("verdict: safety: ")), "{told:?}");
     let mut sound = small.clone();
@@ -83,8 +97,15 @@ fn shrinks(mutant: Mutant, most_faults: usize, most_requests: usize) {
 
 #[test]
 fn a_read_from_a_follower_shrinks() {
-    // A race, whose timing hangs on what else is asked.
-    shrinks(Mutant::ReadAtFollower, 4, 80);
+    // A race, whose timing hangs on what else is asked: of ten seeds nine kept five requests at most, and one 178.
+    // Which comes first changes with the node's timing, so the middle one of three is judged.
+    crate::quiet();
+    let mutant = Mutant::ReadAtFollower;
+    let mut all: Vec<(Plan, Plan)> =
+        all_failing(mutant).take(3).map(|it| (shrunk(&it), it)).collect();
+    all.sort_by_key(|(small, _)| small.requests.len());
+    let (small, plan) = &all[1];
+    is_shrunk(mutant, (plan, small), 4, 8);
 }
 
 #[test]
