@@ -25,7 +25,8 @@ type Slice = (u64, usize, bool);
 /// All clients of the leader write a value of so many bytes at once: how node `n` applies them.
 fn slices(trio: &mut Trio, leader: usize, bytes: usize, n: usize) -> Vec<Slice> {
     for conn in (10..10 + WRITES).map(ConnId) {
-        let commands = vec![[&b"SET"[..], b"a", &vec![7; bytes]].iter().collect()];
+        let key = format!("k{}", conn.0);
+        let commands = vec![[&b"SET"[..], key.as_bytes(), &vec![7; bytes]].iter().collect()];
         trio.ask(leader, Request::Commands { conn, commands });
     }
     let look = |trio: &Trio| {
@@ -42,6 +43,8 @@ fn slices(trio: &mut Trio, leader: usize, bytes: usize, n: usize) -> Vec<Slice> 
     }
     assert_eq!(all.iter().map(|(entries, ..)| entries).sum::<u64>(), WRITES, "{all:?}");
     assert!(!look(trio).2, "it gives way with nothing to do");
+    let keys = |n: usize| trio.nodes[n].0.core().group(DEFAULT_GROUP).unwrap().machine.sum();
+    assert_eq!(keys(n), keys(leader), "it has applied something else than the leader");
     all
 }
 
