@@ -1,10 +1,10 @@
 //! Redis string keys: one command on one key ([`Kv`]), or several as one unit ([`KvMap`]).
 
+use crate::Bytes;
 use crate::text::Notation;
 use crate::{Key, Model};
 use std::collections::BTreeMap;
 use std::fmt;
-use stdx::Bytes;
 
 /// What a string key is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -66,7 +66,7 @@ pub use kv::{Kv, KvMap};
 pub use level::{Edge, EdgeKind, Judgement, Level, Witness};
 pub use linear::{Budget, Verdict, Violation, linearizable};
 pub use lost::Values;
-pub use model::{Key, Model};
+pub use model::{Bytes, Key, Model};
 pub use names::Names;
 pub use register::{Counter, Register};
 pub use txn::{Fate, KeyId, Op, Transactions, Txn, Value, ValueId};

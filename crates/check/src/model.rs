@@ -3,7 +3,10 @@
 use crate::Values;
 use std::fmt::Debug;
 use std::hash::Hash;
-use stdx::Bytes;
+use std::sync::Arc;
+
+/// A key or a value of a history. Not [`stdx::Bytes`], which stays on its thread: a history is recorded by many.
+pub type Bytes = Arc<[u8]>;
 
 /// What an operation touches.
 pub type Key = Bytes;

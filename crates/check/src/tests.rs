@@ -1,9 +1,10 @@
 //! The verdict against a twin that tries every order, and the stories of the textbooks.
 
+use crate::Bytes;
 use crate::kv::{Command, KvOp, Reply};
 use crate::register::{RegisterOp, RegisterResult};
 use crate::*;
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 type Ops = History<RegisterOp, RegisterResult>;
 

@@ -9,12 +9,12 @@
 //!
 //! Empty lines and lines that start with `#` are skipped. Bytes that are not UTF-8 are `{"hex":"00ff"}`.
 
+use crate::Bytes;
 use crate::kv::{Command, KvOp, Reply};
 use crate::register::{CounterOp, RegisterOp, RegisterResult};
 use crate::{History, Operation, Outcome};
 use serde_json::{Map, Value, json};
 use std::fmt;
-use stdx::Bytes;
 
 /// How an operation or a result is written.
 pub trait Notation: Sized {

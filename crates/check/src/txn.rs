@@ -4,11 +4,11 @@
 //! Keys and values are interned, operations lie in one flat array of 16 bytes each: a history of twenty million
 //! operations fits in the memory of a laptop.
 
+use crate::Bytes;
 use crate::kv;
 use crate::names::Names;
 use std::num::NonZeroU32;
 use std::ops::Range;
-use stdx::Bytes;
 
 /// A key, by its place in [`Transactions::keys`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,7 +5,6 @@ use crate::db::Db;
 use crate::entry::Entry;
 use crate::spec::command_keys;
 use crate::view::{KEYS_LIMIT, SCAN_LIMIT};
-use stdx::Bytes;
 use storage::{Needs, Stretch, Ticket};
 use wire::resp::Args;
 use wire::{Reader, Wire};
@@ -21,7 +20,7 @@ impl Db {
 
     /// Adds what `args` could look at, executed with `seed`.
     pub fn needs(&self, args: &Args, seed: u64, into: &mut Needs) {
-        into.keys.extend(command_keys(args).map(Bytes::from));
+        into.keys.extend(command_keys(args).map(<[u8]>::to_vec));
         let name = args.name();
         let mut from = |from, count| into.stretches.push(Stretch::outlines(from, count));
         if name.eq_ignore_ascii_case(b"keys") {
@@ -39,7 +38,7 @@ impl Db {
 
     /// Adds the keys that [`Db::expire_due`] would remove.
     pub fn needs_of_expiry(&self, now_ms: u64, limit: usize, into: &mut Needs) {
-        into.keys.extend(self.due_keys(now_ms).take(limit).cloned());
+        into.keys.extend(self.due_keys(now_ms).take(limit).map(|key| key.to_vec()));
     }
 
     /// Makes everything in `needs` resident, or answers the ticket of a load to wait for. After `Ok`, executing
@@ -48,7 +47,7 @@ impl Db {
         &mut self,
         mut needs: Needs,
         now_ms: u64,
-        ahead: &mut dyn FnMut() -> Vec<Bytes>,
+        ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), u64> {
         // Of the keys that a scan meets, so many may be gone or due before it is executed; and the cursor it
         // answers is the next one's.

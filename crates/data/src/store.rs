@@ -151,7 +151,7 @@ impl Store {
     pub(crate) fn want(
         &mut self,
         needs: &Needs,
-        ahead: &mut dyn FnMut() -> Vec<Bytes>,
+        ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), Ticket> {
         match self {
             Store::Memory(table) => needs.keys.iter().try_for_each(|key| match table.get(key) {

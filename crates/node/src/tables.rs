@@ -17,7 +17,7 @@ use crate::state::Node;
 use data::Db;
 use protocol::Effects;
 use raft::Kind;
-use stdx::{Bytes, Now, Prng};
+use stdx::{Now, Prng};
 use storage::{Answer, Ask, Needs, Stretch};
 use wire::resp::Reply;
 
@@ -66,12 +66,12 @@ impl Machine {
                         keys.db.needs(args, own, &mut needs);
                         own = next(own);
                     }
-                    needs.keys.extend(item.watches().iter().map(|(key, _)| key.clone()));
+                    needs.keys.extend(item.watches().iter().map(|(key, _)| key.to_vec()));
                     seed = next(seed);
                 }
             }
             Operation::Wait { args, .. } => keys.db.needs(args, seed, &mut needs),
-            Operation::Modified(names) => needs.keys.extend(names.iter().cloned()),
+            Operation::Modified(names) => needs.keys.extend(names.iter().map(|key| key.to_vec())),
             Operation::CountPrefix { cursor, .. } => {
                 needs.stretches.push(Stretch::outlines(*cursor, crate::machine::COUNT_STEP));
             }
@@ -154,12 +154,12 @@ pub(crate) fn out_of_memory(item: &Item) -> Reply {
     }
 }
 
-fn keys_of(entry: &raft::Entry) -> Vec<Bytes> {
+fn keys_of(entry: &raft::Entry) -> Vec<Vec<u8>> {
     let Kind::Command(payload) = &entry.kind else { return Vec::new() };
     let Ok(proposal) = wire::decode_shared::<Proposal>(payload) else { return Vec::new() };
     let Some((items, _)) = proposal.body.operation.batch() else { return Vec::new() };
     let named = items.iter().flat_map(|item| item.commands().flat_map(data::command_keys));
-    named.map(Bytes::from).collect()
+    named.map(<[u8]>::to_vec).collect()
 }
 
 impl Node {

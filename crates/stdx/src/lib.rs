@@ -26,5 +26,6 @@ pub use timers::Timers;
 
 pub use core::time::Duration;
 
-/// A reference-counted, immutable byte string: shared between log, network and table without copying.
-pub type Bytes = alloc::sync::Arc<[u8]>;
+/// A reference-counted, immutable byte string: shared between log, network and table without copying. It stays on
+/// its thread, as a node does: counting atomically took a twentieth of a pipelined command (docs/performance.md).
+pub type Bytes = alloc::rc::Rc<[u8]>;

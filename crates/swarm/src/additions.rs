@@ -7,9 +7,9 @@ use crate::describe;
 use crate::judge::Seen;
 use crate::model::{Answer, Command, Part};
 use crate::sums::{Filled, Gap, Loose, fill};
+use check::Key;
 use check::Outcome;
 use std::collections::BTreeMap;
-use stdx::Bytes;
 
 #[cfg(test)]
 mod tests;
@@ -27,7 +27,7 @@ impl Seen {
     /// What is wrong with a history of single INCRBYs of positive numbers and GETs, if anything. `None` if it has
     /// other commands, or if more than about `steps` would be needed.
     pub(crate) fn additions(&self, mut steps: u64) -> Option<Result<(), Wrong>> {
-        let mut counters: BTreeMap<&Bytes, Counter> = BTreeMap::new();
+        let mut counters: BTreeMap<&Key, Counter> = BTreeMap::new();
         let mut no_sum = None;
         for (number, op) in self.history.operations.iter().enumerate() {
             let [part] = op.op.as_slice() else { return None };

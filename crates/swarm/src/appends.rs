@@ -4,9 +4,9 @@
 use crate::describe;
 use crate::judge::Seen;
 use crate::model::{Answer, Command, Part};
+use check::Key;
 use check::Outcome;
 use std::collections::BTreeMap;
-use stdx::Bytes;
 
 /// An operation's place: it happened when the value had grown from `from` to `to`, in bytes or as a sum.
 pub(crate) struct Place {
@@ -20,7 +20,7 @@ pub(crate) struct Place {
 impl Seen {
     /// What is wrong with a history of single APPENDs of unique tokens and GETs, if anything.
     pub(crate) fn appends(&self) -> Result<(), (String, Vec<usize>)> {
-        let mut longest: BTreeMap<&Bytes, &[u8]> = BTreeMap::new();
+        let mut longest: BTreeMap<&Key, &[u8]> = BTreeMap::new();
         for op in &self.history.operations {
             if let ([Part { key, .. }], Outcome::Ok(answers)) = (op.op.as_slice(), &op.outcome)
                 && let [Answer::Value(Some(value))] = answers.as_slice()
@@ -30,7 +30,7 @@ impl Seen {
             }
         }
         // By key and token: where it stands, each time it does.
-        let mut stands: BTreeMap<(&Bytes, &[u8]), Vec<usize>> = BTreeMap::new();
+        let mut stands: BTreeMap<(&Key, &[u8]), Vec<usize>> = BTreeMap::new();
         for (key, whole) in &longest {
             let mut at = 0;
             for token in whole.split_inclusive(|byte| *byte == b' ') {
@@ -38,7 +38,7 @@ impl Seen {
                 at += token.len();
             }
         }
-        let mut places: BTreeMap<&Bytes, Vec<Place>> = BTreeMap::new();
+        let mut places: BTreeMap<&Key, Vec<Place>> = BTreeMap::new();
         for (number, op) in self.history.operations.iter().enumerate() {
             let [part] = op.op.as_slice() else {
                 return Err(("not one command on one key".into(), vec![number]));

@@ -4,6 +4,7 @@
 use crate::judge::Operations;
 use crate::model::{Answer, Command, Part, elements};
 use crate::workload::{Source, args};
+use check::Key;
 use check::Outcome;
 use std::collections::BTreeMap;
 use stdx::Bytes;
@@ -61,10 +62,10 @@ impl Source {
 }
 
 /// What the command means to the model, if it is one of these; `key` is the collection as the model knows it.
-pub(crate) fn operation(args: &Args, key: &Bytes) -> Option<Part> {
+pub(crate) fn operation(args: &Args, key: &Key) -> Option<Part> {
     let value = |i: usize| Bytes::from(args.get(i));
     let of = |i: usize, command| {
-        let key = Bytes::from([&key[..], b"/", args.get(i)].concat());
+        let key = Key::from([&key[..], b"/", args.get(i)].concat());
         Some(Part { key, command })
     };
     let whole = |command| Some(Part { key: key.clone(), command });

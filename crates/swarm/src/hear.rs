@@ -6,11 +6,12 @@ use crate::meaning::{Meaning, Watched};
 use crate::model::{Answer, Command, Part};
 use crate::report::Verdict;
 use crate::run::{Run, TICK};
+use check::Key;
 use check::Outcome;
 use node::{ConnId, Event as Told, Output};
 use sim::What;
 use std::hash::Hasher;
-use stdx::{Bytes, Digest, Mutant, NodeId};
+use stdx::{Digest, Mutant, NodeId};
 use wire::resp::Reply;
 
 impl Run<'_> {
@@ -177,7 +178,7 @@ impl Run<'_> {
     }
 }
 
-fn guard(watched: &Watched, key: &Bytes, result: &Outcome<Vec<Answer>>) -> Watched {
+fn guard(watched: &Watched, key: &Key, result: &Outcome<Vec<Answer>>) -> Watched {
     match (watched, result) {
         (Watched::Watching, Outcome::Ok(answers)) => match answers.first() {
             Some(Answer::Value(value)) => Watched::Seen(key.clone(), value.clone()),

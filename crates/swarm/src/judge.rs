@@ -4,6 +4,7 @@ use crate::describe;
 use crate::model::{Answer, Command, Part, Strings, elements};
 use crate::report::Verdict;
 use crate::setup::Workload;
+use check::Key;
 use check::{Budget, History, Outcome, linearizable};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,7 +87,7 @@ impl Seen {
     /// The operations on the keys of these.
     pub(crate) fn related(&self, guilty: &[usize]) -> Vec<usize> {
         let all = &self.history.operations;
-        let keys: BTreeSet<&Bytes> =
+        let keys: BTreeSet<&Key> =
             guilty.iter().flat_map(|number| &all[*number].op).map(|part| &part.key).collect();
         let touches = |number: &usize| all[*number].op.iter().any(|part| keys.contains(&part.key));
         (0..all.len()).filter(touches).collect()
@@ -163,8 +164,8 @@ impl Seen {
 
     /// By key, the certain writes that leave nothing of what was there before: when each was invoked, and when
     /// the first to return of it and those after it did.
-    fn replaced(&self) -> BTreeMap<&Bytes, Vec<(u64, u64)>> {
-        let mut all: BTreeMap<&Bytes, Vec<(u64, u64)>> = BTreeMap::new();
+    fn replaced(&self) -> BTreeMap<&Key, Vec<(u64, u64)>> {
+        let mut all: BTreeMap<&Key, Vec<(u64, u64)>> = BTreeMap::new();
         for op in &self.history.operations {
             let (Outcome::Ok(_), Some(returned)) = (&op.outcome, op.returned) else { continue };
             for Part { key, command } in &op.op {
@@ -191,7 +192,7 @@ impl Seen {
         number: usize,
         after: Duration,
         error: Duration,
-        replaced: &BTreeMap<&Bytes, Vec<(u64, u64)>>,
+        replaced: &BTreeMap<&Key, Vec<(u64, u64)>>,
         history: &mut Operations,
     ) {
         let op = &self.history.operations[number];

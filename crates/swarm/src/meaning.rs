@@ -2,6 +2,7 @@
 
 use crate::elements;
 use crate::model::{Command, Part};
+use check::Key;
 use stdx::Bytes;
 use wire::resp::Args;
 
@@ -22,7 +23,7 @@ pub(crate) enum Meaning {
     /// WATCH of a key: if it is answered OK, a transaction may follow.
     Watch,
     /// GET after WATCH: what it reads guards the transaction.
-    WatchedGet { key: Bytes },
+    WatchedGet { key: Key },
     /// EXEC: the parts of the transaction, its guard first if it has one.
     Exec { parts: Vec<Part> },
     /// KEYSPACE CREATE.
@@ -48,7 +49,7 @@ pub(crate) enum Watched {
     /// WATCH is answered.
     Watching,
     /// GET is answered as well: this is what the key held.
-    Seen(Bytes, Option<Bytes>),
+    Seen(Key, Option<Bytes>),
     /// One of the two was refused.
     Spoilt,
 }
@@ -131,7 +132,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         2.. if args.is(0, "SCAN") => Ok(Meaning::Scan),
         3 if args.is(0, "KEYSPACE") && args.is(1, "DROP") => {
             // Each of them has one key (`workload::keys`).
-            let key = Bytes::from([args.get(2), b":a"].concat());
+            let key = Key::from([args.get(2), b":a"].concat());
             let parts = vec![Part { key, command: Command::Drop }];
             Ok(Meaning::Operation { parts, expires_ms: None })
         }
@@ -148,11 +149,11 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
 }
 
 /// A key as the model knows it.
-fn known(name: &[u8], db: u64) -> Bytes {
+fn known(name: &[u8], db: u64) -> Key {
     if db == 0 {
-        return Bytes::from(name);
+        return Key::from(name);
     }
-    Bytes::from([db.to_string().as_bytes(), b"/", name].concat())
+    Key::from([db.to_string().as_bytes(), b"/", name].concat())
 }
 
 fn operation(args: &Args, db: u64) -> Result<(Vec<Part>, Option<u64>), String> {

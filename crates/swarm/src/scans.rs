@@ -2,6 +2,7 @@
 //! stay: under INCRBY and APPEND.
 
 use crate::model::{Command, Part};
+use check::Key;
 use std::collections::BTreeSet;
 use stdx::Bytes;
 use wire::resp::{Args, Reply};
@@ -10,9 +11,9 @@ use wire::resp::{Args, Reply};
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     /// Keys that are there for good.
-    there: BTreeSet<Bytes>,
+    there: BTreeSet<Key>,
     /// Those of them that were when this scan began, and were not met yet.
-    wanted: BTreeSet<Bytes>,
+    wanted: BTreeSet<Key>,
     /// Where it goes on; 0 before it begins.
     cursor: Bytes,
 }
@@ -43,7 +44,7 @@ impl Scan {
         };
         for key in found {
             if let Reply::Bulk(key) = key {
-                self.wanted.remove(key);
+                self.wanted.remove(&key[..]);
             }
         }
         self.cursor = next.clone();

@@ -2,8 +2,8 @@
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use stdx::{Duration, Instant, NodeId, NodeSet, Numbered, Position, WallClock};
@@ -51,7 +51,7 @@ impl core::error::Error for WireError {}
 pub struct Reader<'a> {
     rest: &'a [u8],
     /// The input, if what is decoded may share it.
-    whole: Option<&'a Arc<[u8]>>,
+    whole: Option<&'a Rc<[u8]>>,
 }
 
 impl<'a> Reader<'a> {
@@ -61,7 +61,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The input, if what is decoded may share it: the rest is its end.
-    pub(crate) fn whole(&self) -> Option<&'a Arc<[u8]>> {
+    pub(crate) fn whole(&self) -> Option<&'a Rc<[u8]>> {
         self.whole
     }
 
@@ -114,7 +114,7 @@ pub fn decode_all<T: Wire>(bytes: &[u8]) -> Result<T, WireError> {
 }
 
 /// As [`decode_all`]; commands in the value share `bytes` instead of copying their arguments, and keep them.
-pub fn decode_shared<T: Wire>(bytes: &Arc<[u8]>) -> Result<T, WireError> {
+pub fn decode_shared<T: Wire>(bytes: &Rc<[u8]>) -> Result<T, WireError> {
     decode_whole(Reader { rest: bytes, whole: Some(bytes) })
 }
 
@@ -215,13 +215,13 @@ impl Wire for String {
     }
 }
 
-impl Wire for Arc<[u8]> {
+impl Wire for Rc<[u8]> {
     fn encode(&self, out: &mut Vec<u8>) {
         self.len().encode(out);
         out.extend_from_slice(self);
     }
-    fn decode(from: &mut Reader<'_>) -> Result<Arc<[u8]>, WireError> {
-        Ok(Arc::from(from.bytes()?))
+    fn decode(from: &mut Reader<'_>) -> Result<Rc<[u8]>, WireError> {
+        Ok(Rc::from(from.bytes()?))
     }
 }
 

@@ -50,8 +50,8 @@ impl Model for Register {
         matches!(ask, Ask::Read(_))
     }
 
-    fn keys(&self, (Ask::Read(key) | Ask::Write(key, _)): &Ask) -> Vec<Bytes> {
-        std::vec![key.clone()]
+    fn keys(&self, (Ask::Read(key) | Ask::Write(key, _)): &Ask) -> Vec<check::Key> {
+        std::vec![key[..].into()]
     }
 
     fn cannot_tell(&self, writer: &Ask, ask: &Ask, said: Option<&Option<u64>>) -> bool {

@@ -1,8 +1,9 @@
 //! Against the definition, word for word, on pairs of reads.
 
 use super::*;
+use crate::Bytes;
 use crate::txn::Value;
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 fn draw(seed: u64) -> Transactions {
     let mut prng = Prng::new(seed);

@@ -7,10 +7,10 @@ use super::book::{Book, Shape};
 use super::json::Parser;
 use super::tape::{Fault, Item, Kind, Tape};
 use super::{FailedCas, NilRead, Options};
+use crate::Bytes;
 use crate::kv::{Command, Reply};
 use crate::txn::{Fate, Op, Txn, Value, ValueId};
 use std::borrow::Cow;
-use stdx::Bytes;
 
 /// The key of an object that has none.
 const ONLY: &[u8] = b"object";

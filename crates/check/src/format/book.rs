@@ -1,12 +1,12 @@
 //! A history in the making: keys and values by name, and calls that wait for their end.
 
 use super::tape::{Fault, Item, Kind};
+use crate::Bytes;
 use crate::kv;
 use crate::names::{Fold, Table};
 use crate::txn::{Elements, Fate, KeyId, Op, Transactions, Value, ValueId};
 use std::collections::BTreeMap;
 use std::hash::Hasher;
-use stdx::Bytes;
 
 /// What lies under a key. A key that two objects share is a mistake in the file, not an anomaly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,9 +8,9 @@ use super::event::{self, Event, Notation, Phase, Step, Who};
 use super::survey::{Survey, is_txn};
 use super::tape::{Fault, Item, Kind};
 use super::{FailedCas, NilRead, Object, Options};
+use crate::Bytes;
 use crate::kv;
 use crate::txn::{Elements, Fate, Op, Value, ValueId};
-use stdx::Bytes;
 
 /// Whose meaning events have by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

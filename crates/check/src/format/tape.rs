@@ -1,11 +1,11 @@
 //! A parsed form, JSON or EDN, as a flat list of nodes: nothing recurses, whatever the nesting, and one list
 //! serves for a whole file.
 
+use crate::Bytes;
 use crate::text::TextError;
 use crate::txn::Value;
 use std::borrow::Cow;
 use std::iter;
-use stdx::Bytes;
 
 /// Nesting beyond this is no history.
 pub(super) const DEEPEST: usize = 64;

@@ -1,8 +1,8 @@
 //! Atoll's own JSON lines, for any history.
 
+use crate::Bytes;
 use crate::txn::{Elements, Fate, KeyId, Op, Transactions, Value, ValueId};
 use serde_json::json;
-use stdx::Bytes;
 
 use crate::text::Notation;
 

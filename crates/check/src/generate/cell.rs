@@ -1,9 +1,9 @@
 //! What one key holds, and what an operation does to it and sees.
 
+use crate::Bytes;
 use crate::kv::{Command, Reply};
 use crate::txn::{Op, Transactions, Value, ValueId};
 use std::collections::VecDeque;
-use stdx::Bytes;
 
 #[derive(Clone, Debug, Default)]
 pub(super) enum Cell {

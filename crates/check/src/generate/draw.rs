@@ -1,9 +1,10 @@
 //! Which operations a transaction has.
 
 use super::{Kind, Shape};
+use crate::Bytes;
 use crate::kv::Command;
 use crate::txn::{KeyId, Op, Transactions, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// The keys in use, and the values not used yet.
 pub(super) struct Drawer {

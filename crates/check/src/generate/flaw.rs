@@ -1,10 +1,11 @@
 //! Planted violations: one place of a good history is changed, so that levels are known that it no longer is.
 
 use super::site::Sites;
+use crate::Bytes;
 use crate::kv::{Command, Reply};
 use crate::level::Level;
 use crate::txn::{Fate, Op, Transactions, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// What is wrong. Each needs values that are written once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,9 +2,10 @@
 //! one that holds may not fail.
 
 use super::*;
+use crate::Bytes;
 use crate::generate::{Flaw, Kind, Shape, World, history, plant};
 use crate::txn::{Fate, KeyId, Op, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 const OPTIONS: Options = Options {
     staleness: Some(3),

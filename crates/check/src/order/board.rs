@@ -7,13 +7,13 @@
 //! nobody brings back; to insert what somebody still has to see absent; to count beyond what somebody still has to
 //! read; to enqueue before what must have been dequeued earlier.
 
+use crate::Bytes;
 use crate::kv;
 use crate::names::{Names, Table};
 use crate::planted::{self, Bug};
 use crate::search::{Object, scatter};
 use crate::txn::Transactions;
 use std::collections::VecDeque;
-use stdx::Bytes;
 
 /// An operation on a cell: a key's object, by its place in [`Board::cells`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -7,12 +7,12 @@
 use super::board::{ANY, Board, Cell, EMPTY, Kind, Slot, Step, Unit};
 use super::impossible::Impossible;
 use super::strings::Strings;
+use crate::Bytes;
 use crate::kv;
 use crate::names::Table;
 use crate::search::{Precedence, Span};
 use crate::txn::{Elements, Fate, KeyId, Op, Transactions, Value, ValueId};
 use std::collections::VecDeque;
-use stdx::Bytes;
 
 /// What to search.
 pub(super) struct Compiled<'h> {

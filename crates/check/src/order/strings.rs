@@ -8,11 +8,11 @@
 use super::board::{Kind, Step};
 use super::compile::{Compiler, earlier, small, text_of};
 use super::impossible::Impossible;
+use crate::Bytes;
 use crate::kv::{Command, Reply};
 use crate::names::Table;
 use crate::planted::{self, Bug};
 use crate::txn::{Fate, Op, ValueId};
-use stdx::Bytes;
 
 /// What is known of such strings.
 #[derive(Debug, Default)]

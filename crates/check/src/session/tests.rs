@@ -1,8 +1,9 @@
 //! The guarantees against a twin that tries every order of versions, with twins that have one rule wrong; stories.
 
 use super::*;
+use crate::Bytes;
 use crate::txn::{Fate, KeyId, Op, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 const LEVELS: [Level; 4] = [
     Level::ReadYourWrites,

@@ -1,8 +1,9 @@
 //! Zones against a twin that tries every order.
 
 use super::*;
+use crate::Bytes;
 use crate::txn::{Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// A register's operations: process, times, fate, what is written or what was read.
 #[derive(Clone, Debug)]

@@ -4,12 +4,13 @@ use super::args::{Bench, HistoryMix};
 use super::load::answer::Error;
 use crate::Failure;
 use crate::client::Client;
+use check::Bytes;
 use check::kv::{Command, KvOp, Reply};
 use check::{History, Operation, Outcome};
 use clap::ValueEnum;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 use wire::resp::Reply as Wire;
 
 /// A client without a connection tries the next address after this long.
@@ -226,7 +227,7 @@ pub(crate) fn meaning(op: &KvOp, reply: Wire) -> Outcome<Reply> {
     match reply {
         Wire::Simple(_) => Outcome::Ok(Reply::Done),
         Wire::Null => Outcome::Ok(Reply::Value(None)),
-        Wire::Bulk(bytes) => Outcome::Ok(Reply::Value(Some(bytes))),
+        Wire::Bulk(bytes) => Outcome::Ok(Reply::Value(Some(bytes[..].into()))),
         Wire::Int(value) => Outcome::Ok(Reply::Int(value)),
         Wire::Error(text) => {
             let kind = text.split(' ').next().unwrap_or_default();

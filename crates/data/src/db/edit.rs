@@ -6,7 +6,7 @@ use crate::entry::Entry;
 use crate::events::Change;
 use crate::store::Kept;
 use crate::value::Value;
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use stdx::{Bytes, Mutant};
 use wire::resp::Reply;
 
@@ -28,7 +28,7 @@ impl Db {
                 return None;
             }
             let place = match &mut entry.value {
-                Value::String(old) => Arc::get_mut(old).filter(|old| old.len() == bytes.len()),
+                Value::String(old) => Rc::get_mut(old).filter(|old| old.len() == bytes.len()),
                 Value::Collection(_) => None,
             };
             match place {

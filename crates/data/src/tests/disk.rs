@@ -100,7 +100,7 @@ fn the_same_answers_as_in_memory() {
             // What was watched is as untouched as in memory.
             let watched =
                 Bytes::from(*prng.pick(&super::KEYS).as_bytes().first_chunk::<1>().unwrap());
-            needs.keys.push(watched.clone());
+            needs.keys.push(watched.to_vec());
             far.prepare(&needs, now);
             assert_eq!(far.db.modified(&watched, now), near.modified(&watched, now), "seed {seed}");
             if lookup(command.name()).is_some_and(|spec| spec.is_read()) {

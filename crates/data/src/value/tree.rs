@@ -9,7 +9,7 @@
 //! of SCAN are positions in.
 
 use super::run::{Element, Run, cost};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use storage::hash_of;
 
 /// A leaf with more elements or bytes is split.
@@ -98,7 +98,7 @@ pub(crate) struct Child<const W: usize> {
     place: u64,
     /// How many elements are below.
     len: usize,
-    node: Arc<Node<W>>,
+    node: Rc<Node<W>>,
 }
 
 #[derive(Clone, Debug)]
@@ -155,7 +155,7 @@ impl<const W: usize> Child<W> {
             Node::Leaf(run) => run.len(),
             Node::Inner(children) => children.iter().map(|child| child.len).sum(),
         };
-        Child { place: node.place(order), len, node: Arc::new(node) }
+        Child { place: node.place(order), len, node: Rc::new(node) }
     }
 
     /// The child that holds element `at` of `len`, and how many stand before it; at the seam of two, the first.
@@ -182,7 +182,7 @@ impl<const W: usize> Child<W> {
         element: &Element<'_, W>,
         end: End,
     ) -> Option<Child<W>> {
-        let node = Arc::make_mut(&mut self.node);
+        let node = Rc::make_mut(&mut self.node);
         match node {
             Node::Leaf(run) => run.insert(at, element),
             Node::Inner(children) => {
@@ -220,7 +220,7 @@ impl<const W: usize> Child<W> {
         to: usize,
         each: &mut impl FnMut(Element<'_, W>),
     ) {
-        let node = Arc::make_mut(&mut self.node);
+        let node = Rc::make_mut(&mut self.node);
         match node {
             Node::Leaf(run) => run.remove(from, to, each),
             Node::Inner(children) => {
@@ -259,7 +259,7 @@ impl<const W: usize> Child<W> {
             }
             let right = children.remove(i + 1);
             children[i].len += right.len;
-            match (Arc::make_mut(&mut children[i].node), &*right.node) {
+            match (Rc::make_mut(&mut children[i].node), &*right.node) {
                 (Node::Leaf(left), Node::Leaf(right)) => left.append(right),
                 (Node::Inner(left), Node::Inner(right)) => left.extend(right.iter().cloned()),
                 _ => unreachable!("all leaves are at one depth"),
@@ -290,7 +290,7 @@ impl<const W: usize> Child<W> {
 /// Nodes that no tree needs any more, taken apart a few at a time: what a million elements were in is not freed at
 /// once.
 #[derive(Clone, Debug)]
-pub(crate) struct Scrap<const W: usize>(Vec<Arc<Node<W>>>);
+pub(crate) struct Scrap<const W: usize>(Vec<Rc<Node<W>>>);
 
 impl<const W: usize> Default for Scrap<W> {
     fn default() -> Scrap<W> {
@@ -308,7 +308,7 @@ impl<const W: usize> Scrap<W> {
         for _ in 0..most {
             let Some(node) = self.0.pop() else { return };
             // What a snapshot still shares, it frees.
-            if let Ok(Node::Inner(children)) = Arc::try_unwrap(node) {
+            if let Ok(Node::Inner(children)) = Rc::try_unwrap(node) {
                 self.0.extend(children.into_iter().map(|child| child.node));
             }
         }
@@ -386,7 +386,7 @@ impl<const W: usize> Tree<W> {
         weight.add(order, element);
         let (mut child, mut at) = (&mut self.root, at);
         loop {
-            match Arc::make_mut(&mut child.node) {
+            match Rc::make_mut(&mut child.node) {
                 Node::Leaf(run) => {
                     return run.replace(at, element, |before| weight.take(order, &before));
                 }

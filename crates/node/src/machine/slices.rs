@@ -31,8 +31,9 @@ impl Keys {
         // Of a damaged chunk nothing is taken in behind the damage.
         let keys_of = |chunk| {
             let parts = data::entries(chunk).into_iter().flatten().map_while(Result::ok);
-            parts.filter(|part| !part.goes_on).map(|part| part.key)
+            parts.filter(|part| !part.goes_on).map(|part| part.key.to_vec())
         };
+        let owned = |key: &Bytes| key.to_vec();
         match operation {
             Operation::Give { at, bytes, .. }
             | Operation::Follow { at, bytes, .. }
@@ -44,10 +45,10 @@ impl Keys {
             }
             Operation::TakeIn { chunk, .. } => into.keys.extend(keys_of(chunk)),
             Operation::Renew { chunk, gone, .. } => {
-                into.keys.extend(keys_of(chunk).chain(gone.iter().cloned()));
+                into.keys.extend(keys_of(chunk).chain(gone.iter().map(owned)));
             }
-            Operation::Discard { keys, .. } => into.keys.extend_from_slice(keys),
-            _ => into.keys.extend_from_slice(self.chosen(operation).unwrap_or_default()),
+            Operation::Discard { keys, .. } => into.keys.extend(keys.iter().map(owned)),
+            _ => into.keys.extend(self.chosen(operation).into_iter().flatten().map(owned)),
         }
     }
 

@@ -189,7 +189,7 @@ impl Waiters {
 
     /// Adds to the keys that an entry names those to which it may move elements by serving who waits: all are made
     /// resident before.
-    pub(crate) fn reach(&self, keys: &mut Vec<Bytes>) {
+    pub(crate) fn reach(&self, keys: &mut Vec<Vec<u8>>) {
         let mut left: Vec<&Waiter> = self.movers.iter().map(|place| &self.queue[place]).collect();
         let mut at = 0;
         while let Some(key) = keys.get(at).cloned().filter(|_| !left.is_empty()) {
@@ -197,7 +197,7 @@ impl Waiters {
             left.retain(|waiter| {
                 let served = data::awaited(&waiter.args).any(|awaited| *awaited == *key);
                 if served {
-                    keys.extend(data::command_keys(&waiter.args).map(Bytes::from));
+                    keys.extend(data::command_keys(&waiter.args).map(<[u8]>::to_vec));
                 }
                 !served
             });

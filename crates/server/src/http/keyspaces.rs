@@ -26,6 +26,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use wire::resp::{self, Incoming, Reply, ReplyParser};
 
 /// Longer than a node takes to answer, or to say that it cannot.
@@ -77,7 +78,16 @@ async fn serve(
     };
     let password = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let password = password.and_then(|value| value.strip_prefix("Bearer "));
-    match tokio::time::timeout(PATIENCE, ask(&door, password, &words)).await {
+    let words = words.into_iter().map(str::to_owned).collect();
+    // A handler must be `Send`, and a reply is not. In a set, so that the task ends if the asker leaves.
+    let mut task = JoinSet::new();
+    task.spawn_local(respond(door, password.map(str::to_owned), words));
+    task.join_all().await.pop().expect("one was spawned")
+}
+
+async fn respond(door: Door, password: Option<String>, words: Vec<String>) -> Response {
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    match tokio::time::timeout(PATIENCE, ask(&door, password.as_deref(), &words)).await {
         Ok(Ok(Reply::Error(text))) => refused(code(&text), &text),
         Ok(Ok(reply)) => answer(StatusCode::OK, &value(&reply)),
         Ok(Err(error)) => refused(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),

@@ -1,8 +1,8 @@
 //! What a [`super::CachedTable`] asks of its [`super::Engine`], and what it hears: plain values, carried by
-//! the machine between the two, so that no step waits for a disk.
+//! the machine between the two, so that no step waits for a disk. They may go to another thread, so they own their
+//! bytes.
 
 use super::Ticket;
-use stdx::Bytes;
 
 /// Names a table for as long as its node lives; an engine holds many, and none of an earlier life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,7 +35,7 @@ impl Stretch {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
     /// Keys by name, each at least once.
-    pub keys: Vec<Bytes>,
+    pub keys: Vec<Vec<u8>>,
     /// Keys by position.
     pub stretches: Vec<Stretch>,
 }
@@ -66,7 +66,7 @@ pub enum Ask {
         /// Names the answer.
         batch: u64,
         /// Encoded entries; `None` removes.
-        entries: Vec<(Bytes, Option<Bytes>)>,
+        entries: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     },
     /// Removes everything; a view stays as it is.
     Clear {
@@ -107,7 +107,7 @@ pub struct Window {
     /// Hashes from here on were not looked at; `None` if there are none.
     pub to: Option<u64>,
     /// Keys and encoded entries or outlines, in order of hash and key.
-    pub keys: Vec<(Bytes, Bytes)>,
+    pub keys: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
 /// From the engine.
@@ -120,7 +120,7 @@ pub enum Answer {
         /// As asked.
         ticket: Ticket,
         /// What stands under each key, encoded.
-        entries: Vec<(Bytes, Option<Bytes>)>,
+        entries: Vec<(Vec<u8>, Option<Vec<u8>>)>,
         /// Each stretch.
         windows: Vec<Window>,
     },
@@ -138,7 +138,7 @@ pub enum Answer {
         /// As named when frozen.
         view: u64,
         /// Keys and encoded entries.
-        entries: Vec<(Bytes, Bytes)>,
+        entries: Vec<(Vec<u8>, Vec<u8>)>,
     },
 }
 

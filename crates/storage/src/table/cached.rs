@@ -160,7 +160,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub fn want(
         &mut self,
         needs: &Needs,
-        ahead: &mut dyn FnMut() -> Vec<Bytes>,
+        ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), Ticket> {
         if self.pristine {
             return Ok(());
@@ -182,7 +182,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         self.loads.insert(ticket);
         let mut needs = needs.clone();
         let slots = &self.slots;
-        let missing = |key: &Bytes| slots.slot(hash_of(key), key).is_none();
+        let missing = |key: &Vec<u8>| slots.slot(hash_of(key), key).is_none();
         needs.keys.extend(ahead().into_iter().filter(missing));
         self.asks.push(Ask::Load { table: self.id, ticket, needs });
         Err(ticket)
@@ -200,7 +200,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             Answer::Loaded { ticket, entries, windows, .. } => {
                 // Not what was asked for before the table was cleared.
                 if self.loads.remove(&ticket) {
-                    entries.into_iter().for_each(|(key, entry)| self.bring(key, entry.as_deref()));
+                    entries.into_iter().for_each(|(key, entry)| self.bring(&key, entry.as_deref()));
                     self.seen.extend(windows.into_iter().map(Seen::of));
                 }
                 Some(ticket)
@@ -221,20 +221,20 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     }
 
     /// A loaded key; what is in memory goes before it (module).
-    fn bring(&mut self, key: Bytes, encoded: Option<&[u8]>) {
-        let hash = hash_of(&key);
+    fn bring(&mut self, key: &[u8], encoded: Option<&[u8]>) {
+        let hash = hash_of(key);
         let stale = self.planted.is(Mutant::LoadBeforeOverwrite);
-        if self.slots.slot(hash, &key).is_some() && !stale {
+        if self.slots.slot(hash, key).is_some() && !stale {
             return;
         }
         let entry = encoded.map(decoded::<E>);
         let place = self.name();
         self.costs.clean += cost(key.len(), entry.as_ref());
         let slot = Slot { entry, state: State::Clean, used: true, place };
-        if let Some(before) = self.slots.insert(hash, &key, slot) {
+        if let Some(before) = self.slots.insert(hash, key, slot) {
             *self.costs.of(before.state) -= cost(key.len(), before.entry.as_ref());
         }
-        self.ring.push_back((key, place));
+        self.ring.push_back((Bytes::from(key), place));
     }
 
     fn written(&mut self, batch: Batch) {
@@ -408,8 +408,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             self.costs.dirty -= cost;
             self.costs.sent += cost;
             bytes += cost;
-            let encoded = slot.entry.as_ref().map(|entry| Bytes::from(wire::encode(entry)));
-            entries.push((key.clone(), encoded));
+            entries.push((key.to_vec(), slot.entry.as_ref().map(wire::encode)));
             keys.push(key);
         }
         if !entries.is_empty() {

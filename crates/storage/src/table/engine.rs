@@ -14,7 +14,7 @@ use core::fmt;
 use core::ops::DerefMut;
 use redb::{Database, ReadOnlyTable, ReadableDatabase, TableDefinition};
 use std::collections::BTreeMap;
-use stdx::{Bytes, Mutant, Planted};
+use stdx::{Mutant, Planted};
 
 /// Encoded entries under hash and key.
 const ENTRIES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("entries");
@@ -188,7 +188,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
         &mut self,
         table: TableId,
         needs: &Needs,
-    ) -> Result<(Vec<(Bytes, Option<Bytes>)>, Vec<Window>), EngineError> {
+    ) -> Result<(Vec<(Vec<u8>, Option<Vec<u8>>)>, Vec<Window>), EngineError> {
         let outline = self.config.outline;
         let held = self.held(table)?;
         let entries = held.database.begin_read()?.open_table(ENTRIES)?;
@@ -196,7 +196,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
         for key in &needs.keys {
             let place = place(hash_of(key), key);
             let stored = entries.get(place.as_slice())?;
-            found.push((key.clone(), stored.map(|stored| Bytes::from(stored.value()))));
+            found.push((key.clone(), stored.map(|stored| stored.value().to_vec())));
         }
         let mut windows = Vec::with_capacity(needs.stretches.len());
         for stretch in &needs.stretches {
@@ -208,7 +208,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
     fn write(
         &mut self,
         table: TableId,
-        entries: &[(Bytes, Option<Bytes>)],
+        entries: &[(Vec<u8>, Option<Vec<u8>>)],
     ) -> Result<(), EngineError> {
         let held = self.held(table)?;
         let begun = held.database.begin_write()?;
@@ -270,7 +270,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
                 }
                 let (key, entry) = (&at.value()[HASH..], value.value());
                 bytes += key.len() + entry.len();
-                entries.push((Bytes::from(key), Bytes::from(entry)));
+                entries.push((key.to_vec(), entry.to_vec()));
             }
         }
         Ok(Some(Answer::Chunk { table, view: view.number, entries }))
@@ -297,11 +297,11 @@ fn window(
         let unreadable =
             || EngineError::Unreadable(file.to_string(), key.escape_ascii().to_string());
         let shown = match asked.values {
-            Some(_) => Bytes::from(value.value()),
-            None => Bytes::from(outline(value.value()).ok_or_else(unreadable)?),
+            Some(_) => value.value().to_vec(),
+            None => outline(value.value()).ok_or_else(unreadable)?,
         };
         bytes += key.len() + shown.len();
-        keys.push((Bytes::from(key), shown));
+        keys.push((key.to_vec(), shown));
     }
     Ok(Window { asked, to: None, keys })
 }

@@ -63,7 +63,7 @@ impl Rig {
     }
 
     fn write(&mut self, key: &Bytes, value: Option<Vec<u8>>) {
-        self.want(&Needs { keys: vec![key.clone()], stretches: Vec::new() });
+        self.want(&Needs { keys: vec![key.to_vec()], stretches: Vec::new() });
         let place = (hash_of(key), key.clone());
         let before = match &value {
             Some(value) => self.table.insert(key.clone(), value.clone()),
@@ -77,7 +77,7 @@ impl Rig {
     }
 
     fn read(&mut self, key: &Bytes) {
-        self.want(&Needs { keys: vec![key.clone()], stretches: Vec::new() });
+        self.want(&Needs { keys: vec![key.to_vec()], stretches: Vec::new() });
         let found = self.table.get(key).ready().cloned();
         assert_eq!(found, self.model.get(&(hash_of(key), key.clone())).cloned(), "read");
     }
@@ -177,7 +177,7 @@ fn frozen(planted: Planted, seeds: core::ops::Range<u64>) {
                     let bytes: usize = entries.iter().map(|(k, e)| k.len() + e.len()).sum();
                     assert!(bytes < max_bytes + 400, "seed {seed}: a chunk of {bytes}");
                     for (key, entry) in entries {
-                        let place = (hash_of(&key), key);
+                        let place = (hash_of(&key), Bytes::from(key));
                         assert!(found.last_key_value().is_none_or(|(last, _)| *last < place));
                         found.insert(place, wire::decode_all(&entry).unwrap());
                     }
@@ -235,8 +235,8 @@ fn a_start_removes_what_was_left() {
 /// Every bit of the file, one at a time: what is served is what was written, or the engine stops.
 #[test]
 fn a_damaged_file_is_never_served() {
-    let keys: Vec<Bytes> = (0..20).map(|i| Bytes::from(format!("k{i}").as_bytes())).collect();
-    let entry = |key: &Bytes| Bytes::from(wire::encode(&[&**key; 700].concat()));
+    let keys: Vec<Vec<u8>> = (0..20).map(|i| format!("k{i}").into_bytes()).collect();
+    let entry = |key: &[u8]| wire::encode(&[key; 700].concat());
     let needs = Needs { keys: keys.clone(), stretches: Vec::new() };
     let (mut stopped, mut served) = (0, 0);
     for seed in 0..400 {

@@ -8,7 +8,7 @@ type Operations = History<Vec<Part>, Vec<Answer>>;
 const ENOUGH: u64 = 10_000_000;
 
 fn part(command: Command) -> Vec<Part> {
-    vec![Part { key: Bytes::from(&b"k"[..]), command }]
+    vec![Part { key: b"k"[..].into(), command }]
 }
 
 fn seen(history: &Operations) -> Seen {

@@ -4,10 +4,11 @@
 use super::cluster::{Cluster, NODES};
 use super::cuts::Cutter;
 use super::{Counts, PATIENCE, says_something};
+use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, Outcome, Verdict, linearizable};
 use sim::Fault;
-use stdx::{Bytes, Duration, NodeId, NodeSet, Planted};
+use stdx::{Duration, NodeId, NodeSet, Planted};
 
 /// Who asked what when, and what came back.
 pub type History = check::History<KvOp, Reply>;

@@ -46,7 +46,7 @@ fn golden_bytes() {
     pinned(1i64, &[2]);
     pinned(i64::MIN, &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]);
     pinned(String::from("hé"), &[3, b'h', 0xc3, 0xa9]);
-    pinned(Arc::<[u8]>::from(&b"ab"[..]), &[2, b'a', b'b']);
+    pinned(Rc::<[u8]>::from(&b"ab"[..]), &[2, b'a', b'b']);
     pinned(vec![1u64, 300], &[2, 1, 0xac, 2]);
     pinned(BTreeMap::from([(1u64, true), (2, false)]), &[2, 1, 1, 2, 0]);
     pinned(None::<u64>, &[0]);

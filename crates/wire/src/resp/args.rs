@@ -1,7 +1,7 @@
 //! One command as a client sent it.
 
 use crate::{Reader, Wire, WireError};
-use alloc::sync::Arc;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Range;
@@ -25,14 +25,14 @@ const IN_PLACE: usize = 5;
 struct Places {
     len: u32,
     first: [(u32, u32); IN_PLACE],
-    rest: Option<Arc<Vec<(u32, u32)>>>,
+    rest: Option<Rc<Vec<(u32, u32)>>>,
 }
 
 impl Places {
     fn push(&mut self, place: (u32, u32)) {
         match self.first.get_mut(self.len as usize) {
             Some(free) => *free = place,
-            None => Arc::make_mut(self.rest.get_or_insert_default()).push(place),
+            None => Rc::make_mut(self.rest.get_or_insert_default()).push(place),
         }
         self.len += 1;
     }
@@ -109,7 +109,7 @@ impl Words {
         let begun = self.places.len as usize;
         self.places.first.iter_mut().take(begun).for_each(|(from, _)| *from -= gone);
         if let Some(rest) = &mut self.places.rest {
-            Arc::make_mut(rest).iter_mut().for_each(|(from, _)| *from -= gone);
+            Rc::make_mut(rest).iter_mut().for_each(|(from, _)| *from -= gone);
         }
         self.word -= self.command;
         self.command = 0;

@@ -2,9 +2,10 @@
 
 use super::stories::{options, row, stories};
 use super::*;
+use crate::Bytes;
 use crate::format;
 use crate::txn::{Elements, Fate, Op, Txn, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// How a store works.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

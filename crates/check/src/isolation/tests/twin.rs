@@ -1,9 +1,10 @@
 //! Tiny histories, of which every order is tried.
 
 use super::*;
+use crate::Bytes;
 use crate::txn::{Fate, Op, Txn, Value, ValueId};
 use std::collections::BTreeSet;
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// Histories of each kind.
 const SEEDS: u64 = 10_000;

@@ -1,11 +1,12 @@
 //! Small histories: run for real, each transaction at a point between call and return, then sometimes spoilt.
 
 use super::twin::text_of;
+use crate::Bytes;
 use crate::Model;
 use crate::kv::{Command, Kv, KvOp, Reply};
 use crate::txn::{Fate, KeyId, Op, Transactions, Value, ValueId};
 use std::collections::BTreeMap;
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {

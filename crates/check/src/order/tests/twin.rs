@@ -1,10 +1,10 @@
 //! Tries every order of every choice of unknown transactions, by plain rules of its own.
 
+use crate::Bytes;
 use crate::kv::{Kv, KvOp};
 use crate::txn::{Fate, Op, Transactions, Value, ValueId};
 use crate::{Level, Model};
 use std::collections::BTreeMap;
-use stdx::Bytes;
 
 /// What a key holds: one form for all objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,9 +5,10 @@ use super::edit::edited;
 use super::replicas::{Policy, Size, replicas};
 use super::stories::{LEVELS, history, judge, story_lines};
 use super::{damaged, show, spoiled};
+use crate::Bytes;
 use crate::txn::{Op, Transactions, Value, ValueId};
 use crate::{Judgement, Level};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// Whether what holds at `above` holds at `below`.
 pub(super) fn implies(above: Level, below: Level) -> bool {

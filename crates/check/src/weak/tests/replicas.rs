@@ -3,9 +3,10 @@
 //! Each process has a replica of its own. A transaction is executed at once on it, and delivered to the others
 //! later, after all that was delivered to its own replica before it.
 
+use crate::Bytes;
 use crate::Level;
 use crate::txn::{Fate, KeyId, Op, Transactions, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// Which of the writes that a replica knows of it shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! Every story of `testdata/causal.txt`. `UPDATE=1 cargo test -p check stories` writes the words anew; read the diff.
 #![expect(clippy::disallowed_methods, reason = "UPDATE=1 is the one switch of this test")]
 
+use crate::Bytes;
 use crate::txn::{Fate, Op, Transactions, Value, ValueId};
 use crate::{Budget, Judgement, Level, causal, weak};
 use std::fmt::Write;
-use stdx::Bytes;
 
 pub(crate) const LEVELS: [(&str, Level); 5] = [
     ("rc", Level::ReadCommitted),

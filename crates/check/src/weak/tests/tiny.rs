@@ -1,7 +1,8 @@
 //! Tiny histories at random, whose verdicts only the twin knows.
 
+use crate::Bytes;
 use crate::txn::{Fate, KeyId, Op, Transactions, Value, ValueId};
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 /// What may be in one.
 #[derive(Clone, Copy, Debug, Default)]

@@ -3,6 +3,7 @@
 
 use crate::cluster::{Cluster, PATIENCE};
 use crate::resp::{self, Client, text};
+use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, History, Outcome, Verdict, linearizable};
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Instant;
-use stdx::{Bytes, Prng};
+use stdx::Prng;
 
 const CLIENTS: u64 = 6;
 const ROUNDS: usize = 20;
@@ -131,7 +132,7 @@ fn judge(op: &KvOp, reply: &wire::resp::Reply) -> Outcome<Reply> {
         Wire::Error(text) if text.starts_with("UNKNOWN outcome") => Outcome::Unknown,
         Wire::Simple(_) => Outcome::Ok(Reply::Done),
         Wire::Null => Outcome::Ok(Reply::Value(None)),
-        Wire::Bulk(bytes) => Outcome::Ok(Reply::Value(Some(bytes.clone()))),
+        Wire::Bulk(bytes) => Outcome::Ok(Reply::Value(Some(bytes[..].into()))),
         Wire::Int(value) => Outcome::Ok(Reply::Int(*value)),
         other => panic!("{op:?} answers {}", text(other)),
     }
@@ -245,15 +246,13 @@ fn campaign(disturb: fn(&mut Cluster, &Shared) -> (usize, Vec<Record>)) -> (usiz
         nodes: (1..=3).map(|node| cluster.client_address(node)).collect(),
     });
     let callers: Vec<_> = (0..CLIENTS)
-        .map(|process| Caller {
-            process,
-            shared: Arc::clone(&shared),
-            rng: Prng::new(41).fork(process),
-            at: usize::try_from(process).expect("small"),
-            connection: None,
-            records: Vec::new(),
+        .map(|process| {
+            let shared = Arc::clone(&shared);
+            std::thread::spawn(move || {
+                let (rng, at) = (Prng::new(41).fork(process), process.try_into().expect("small"));
+                Caller { process, shared, rng, at, connection: None, records: Vec::new() }.run()
+            })
         })
-        .map(|caller| std::thread::spawn(move || caller.run()))
         .collect();
     let (leaders, own) = disturb(&mut cluster, &shared);
     shared.stop.store(true, Ordering::Relaxed);

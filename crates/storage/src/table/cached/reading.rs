@@ -3,7 +3,6 @@
 use super::CachedTable;
 use crate::table::ask::Ask;
 use crate::table::{Lookup, Ticket, Weigh};
-use stdx::Bytes;
 use wire::Wire;
 
 /// A consistent view that is being read.
@@ -12,7 +11,7 @@ pub(super) struct Reading {
     pub(super) view: u64,
     asked: bool,
     /// What was read and not taken yet; empty at the end of the view.
-    pub(super) ready: Option<Vec<(Bytes, Bytes)>>,
+    pub(super) ready: Option<Vec<(Vec<u8>, Vec<u8>)>>,
 }
 
 impl<E: Clone + Weigh + Wire> CachedTable<E> {
@@ -32,7 +31,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     /// The next part of the frozen view, of about `max_bytes`, encoded and in order of hash; `Ready(None)` once
     /// it has ended.
-    pub fn chunk(&mut self, max_bytes: usize) -> Lookup<Vec<(Bytes, Bytes)>> {
+    pub fn chunk(&mut self, max_bytes: usize) -> Lookup<Vec<(Vec<u8>, Vec<u8>)>> {
         let table = self.id;
         let reading = self.reading.as_mut().expect("a chunk of a view that was not frozen");
         match reading.ready.take() {

@@ -3,7 +3,6 @@
 use super::{CachedTable, decoded};
 use crate::table::ask::{Stretch, Window};
 use crate::table::{Weigh, hash_of};
-use stdx::Bytes;
 use wire::Wire;
 
 /// How a step of a scan ended.
@@ -22,7 +21,7 @@ pub enum Scanned {
 pub(super) struct Seen<E> {
     asked: Stretch,
     to: Option<u64>,
-    keys: Vec<(u64, Bytes, E)>,
+    keys: Vec<(u64, Vec<u8>, E)>,
 }
 
 impl<E: Wire> Seen<E> {
@@ -34,7 +33,7 @@ impl<E: Wire> Seen<E> {
 }
 
 impl<E> Seen<E> {
-    fn from(&self, hash: u64) -> &[(u64, Bytes, E)] {
+    fn from(&self, hash: u64) -> &[(u64, Vec<u8>, E)] {
         &self.keys[self.keys.partition_point(|(at, ..)| *at < hash)..]
     }
 
