@@ -24,8 +24,10 @@ pub(crate) trait Journal: Send + 'static {
     fn write(&mut self, batch: &Batch) -> Result<(), String>;
     /// Nothing before `position` is needed any more.
     fn release(&mut self, position: Position);
-    /// Does a bounded piece of preparing what later writes need; true if there is more to do.
-    fn maintain(&mut self) -> Result<bool, String>;
+    /// Does a bounded piece of preparing what later writes need.
+    fn maintain(&mut self) -> Result<(), String>;
+    /// Whether [`Journal::maintain`] has nothing to do.
+    fn is_prepared(&self) -> bool;
     /// Whether a write may soon have to wait for what [`Journal::maintain`] does.
     fn is_short(&self) -> bool;
 }
@@ -45,8 +47,12 @@ impl<D: Disk + Send + 'static> Journal for Log<D> {
         Log::release(self, position);
     }
 
-    fn maintain(&mut self) -> Result<bool, String> {
-        Log::maintain(self).map_err(|e| e.to_string())
+    fn maintain(&mut self) -> Result<(), String> {
+        Log::maintain(self).map(drop).map_err(|e| e.to_string())
+    }
+
+    fn is_prepared(&self) -> bool {
+        Log::is_prepared(self)
     }
 
     fn is_short(&self) -> bool {
@@ -95,13 +101,12 @@ fn run<J: Journal>(
     answer: &wakes::UnboundedSender<Result<Batch, String>>,
     metrics: &LogMetrics,
 ) {
-    let mut more = true;
     loop {
         // Housekeeping fills the time in which nobody waits for a sync.
-        let patience = match (more, log.is_short()) {
-            (true, true) => Duration::ZERO,
-            (true, false) => IDLE,
-            (false, _) => Duration::MAX,
+        let patience = match (log.is_prepared(), log.is_short()) {
+            (false, true) => Duration::ZERO,
+            (false, false) => IDLE,
+            (true, _) => Duration::MAX,
         };
         let job = match inbox.recv_timeout(patience) {
             Ok(job) => Some(job),
@@ -109,12 +114,9 @@ fn run<J: Journal>(
             Err(mpsc::RecvTimeoutError::Disconnected) => return,
         };
         let Some(job) = job else {
-            match log.maintain() {
-                Ok(left) => more = left,
-                Err(reason) => {
-                    let _ = answer.send(Err(reason));
-                    return;
-                }
+            if let Err(reason) = log.maintain() {
+                let _ = answer.send(Err(reason));
+                return;
             }
             continue;
         };
@@ -129,6 +131,5 @@ fn run<J: Journal>(
         if answer.send(written).is_err() || failed {
             return;
         }
-        more = true;
     }
 }

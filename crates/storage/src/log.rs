@@ -292,6 +292,11 @@ impl<D: Disk> Log<D> {
         result
     }
 
+    /// Whether [`Log::maintain`] has nothing to do.
+    pub fn is_prepared(&self) -> bool {
+        self.slots.is_prepared()
+    }
+
     /// Whether the next segment would not be ready in time: [`Log::maintain`] should not wait for an idle moment. Not
     /// after a large batch, for which growing a file costs less than writing it twice.
     pub fn is_short(&self) -> bool {

@@ -23,6 +23,23 @@ fn prefix(args: &Args) -> Option<&[u8]> {
     key.iter().position(|byte| *byte == b':').map(|colon| &key[..colon])
 }
 
+/// How many of `next` in a row have the name, the length and the [`prefix`] of `model`, and fit a batch of `bytes`,
+/// which grows by theirs.
+fn like<'a>(model: &Args, next: impl Iterator<Item = &'a Args>, bytes: &mut usize) -> usize {
+    let (len, name, keyspace) = (model.len(), model.name(), prefix(model));
+    let mut run = 0;
+    for args in next {
+        // Byte by byte: a name is too short to be worth a call of `memcmp`.
+        let is_like = args.len() == len && args.name().iter().eq(name) && prefix(args) == keyspace;
+        if !is_like || *bytes >= BATCH_BYTES {
+            break;
+        }
+        *bytes += args.bytes_len();
+        run += 1;
+    }
+    run
+}
+
 impl Node {
     /// A command and those queued behind it that go to the same group; their request, and whether it writes.
     pub(super) fn gather(
@@ -45,19 +62,10 @@ impl Node {
             if let [_, second] = &commands[..]
                 && self.speaks_for_its_like(id, spec, second)
             {
-                let (model, queue) = (second.clone(), &mut self.conn(id).queue);
-                let like = (model.len(), model.name(), prefix(&model));
-                let is_like = |it: &mut Args| {
-                    it.len() == like.0 && (it.name(), prefix(it)) == (like.1, like.2)
-                };
-                while commands.len() < most
-                    && bytes < BATCH_BYTES
-                    && let Some(args) = queue.pop_front_if(is_like)
-                {
-                    bytes += args.bytes_len();
-                    items.push(Item::Command(args.clone()));
-                    commands.push(args);
-                }
+                let queue = &mut self.conn(id).queue;
+                let run = like(second, queue.iter().take(most - 2), &mut bytes);
+                items.extend(queue.range(..run).cloned().map(Item::Command));
+                commands.extend(queue.drain(..run));
             }
             if commands.len() < most && bytes < BATCH_BYTES {
                 next = self.next_for(now, id, group);
@@ -91,8 +99,8 @@ impl Node {
         Some((spec, next))
     }
 
-    /// Whether a command that has joined a batch speaks for all like it: those with its name, its length and its
-    /// [`prefix`]. Most pipelines are such runs, and to look at each command takes longer than to execute it.
+    /// Whether a command that has joined a batch speaks for all that are [`like`] it.
+    /// Most pipelines are such runs, and to look at each command takes longer than to execute it.
     fn speaks_for_its_like(&self, id: ConnId, spec: &Spec, args: &Args) -> bool {
         let one_key =
             matches!(spec.keys, [Keys { first: 1, last: 0, counted: false, behind: None, .. }]);

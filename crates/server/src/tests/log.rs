@@ -16,9 +16,12 @@ impl Journal for Failing {
         if batch.end().0 == self.fails { Err("sync log-7: no space".to_owned()) } else { Ok(()) }
     }
     fn release(&mut self, _: Position) {}
-    fn maintain(&mut self) -> Result<bool, String> {
-        self.chores = self.chores.saturating_sub(1);
-        Ok(self.chores > 0)
+    fn maintain(&mut self) -> Result<(), String> {
+        self.chores = self.chores.checked_sub(1).expect("asked to prepare what is prepared");
+        Ok(())
+    }
+    fn is_prepared(&self) -> bool {
+        self.chores == 0
     }
     fn is_short(&self) -> bool {
         true

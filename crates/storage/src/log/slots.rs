@@ -122,7 +122,7 @@ impl Slots {
 
     /// Writes and syncs one piece of zeros ahead; true if there is more to do.
     pub(super) fn prepare<D: Disk>(&mut self, disk: &mut D) -> Result<bool, LogError> {
-        if self.filling.is_none() && self.ready.len() >= self.ahead {
+        if self.is_prepared() {
             return Ok(false);
         }
         let (slot, done) = self.filling.unwrap_or_else(|| {
@@ -145,6 +145,11 @@ impl Slots {
         self.sync_folder(disk)?;
         self.ready.push(slot);
         Ok(self.ready.len() < self.ahead)
+    }
+
+    /// Whether as many slots are ready as should be.
+    pub(super) fn is_prepared(&self) -> bool {
+        self.filling.is_none() && self.ready.len() >= self.ahead
     }
 
     /// Whether no slot is ready, and the next has fewer zeros than the one in use has `used` bytes.
