@@ -11,6 +11,7 @@ mod faults;
 mod help;
 mod measure;
 mod peers;
+mod pgo;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -64,6 +65,11 @@ const COMMANDS: &[Command] = &[
         name: "measure",
         about: "[kills | budget | groups]: figures of the release binary; where a request goes; many groups",
         run: measure::run,
+    },
+    Command {
+        name: "pgo",
+        about: "the release build, guided by a profile of itself, to target/pgo/atoll; needs llvm-profdata",
+        run: pgo::run,
     },
     Command { name: "help", about: "this list", run: help::run },
 ];

@@ -111,8 +111,12 @@ pub(crate) fn binary(root: &Path) -> Result<PathBuf, String> {
     if !built.map_err(|e| format!("cargo: {e}"))?.success() {
         return Err("the release build failed".to_owned());
     }
-    let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
-    Ok(target.join("release/atoll"))
+    Ok(target(root).join("release/atoll"))
+}
+
+/// Where cargo builds.
+pub(crate) fn target(root: &Path) -> PathBuf {
+    root.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
 /// What was measured where: the first lines of a page of figures.
@@ -128,10 +132,11 @@ pub(crate) fn head(root: &Path, binary: &Path, folder: &Path, command: &str) -> 
     let version = or(tell(Command::new(binary).arg("--version")));
     format!(
         "- command: `cargo xtask {command}` (clients and all nodes share the machine)\n\
-         - commit: {}{changed}; {version}\n\
+         - commit: {}{changed}; {version}, `{}`\n\
          - machine: {}, {cores} cores, {} memory, {}, {disk}\n\
          - load average before: {}\n",
         git(&["rev-parse", "--short", "HEAD"]),
+        binary.strip_prefix(root).unwrap_or(binary).display(),
         first("/proc/cpuinfo", "model name"),
         first("/proc/meminfo", "MemTotal"),
         or(tell(Command::new("uname").arg("-sr"))),

@@ -1,0 +1,115 @@
+//! `cargo xtask pgo`: the release build, guided by a profile of itself (docs/decisions/2026-12-26-pgo.md).
+//!
+//! Builds a binary that counts what it executes, puts [`TRAINING`] on three processes of it, and builds again by
+//! those counts: `target/pgo/atoll`. `LLVM_PROFDATA` names LLVM's `llvm-profdata`, if it is neither the toolchain's nor
+//! on the path.
+
+use crate::measure::cluster::{Client, Cluster};
+use crate::measure::{Folder, target, tell};
+use crate::{Context, Outcome};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// What is declared beside `default`.
+const KEYSPACES: [&str; 4] = [
+    "lease READS lease DRIFT=500ppm",
+    "disk TABLE disk",
+    "parts PARTITIONS 64",
+    "quorum CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2",
+];
+
+/// Words for `atoll bench`, and whether it goes through all nodes instead of the leader of `default`. What none of
+/// these reaches is compiled for size.
+const TRAINING: [(&str, bool); 14] = [
+    ("--workload a --load -P 16", false),
+    ("--workload a --clients 16", false),
+    ("--workload b -P 16", false),
+    ("--workload e", false),
+    ("--workload f --clients 1", false),
+    ("--mix set=1 --load -P 16", false),
+    ("--mix set=1 --clients 16", false),
+    ("--mix get=1 -P 16", false),
+    ("--mix set=2,insert=1,incr=1,del=1 --value 16..2000 -P 8", false),
+    ("--workload a --clients 256", true),
+    ("--workload b --load -P 16 --keys 10000 --prefix lease:", true),
+    ("--workload a --load -P 4 --keys 10000 --prefix disk:", true),
+    ("--workload a --load --keys 10000 --prefix parts:", true),
+    ("--workload a --load --keys 10000 --prefix quorum:", true),
+];
+
+pub(crate) fn run(context: &Context) -> Outcome {
+    if let Some(word) = context.arguments.first() {
+        return Err(format!("unexpected `{word}`"));
+    }
+    let root = context.root.canonicalize().map_err(|e| e.to_string())?;
+    let merger = profdata()?; // Before the first build, which is long.
+    let home = target(&root).join("pgo");
+    let counts = Folder(home.join(format!("counts-{}", std::process::id())));
+
+    let counting = build(&root, &home, &format!("-Cprofile-generate={}", counts.0.display()))?;
+    train(&counting, &counts.0.join("cluster"))?;
+    // Under a new name each time: cargo looks at its flags, not at what they name.
+    let profile = counts.0.join("merged.profdata");
+    tell(Command::new(merger).arg("merge").arg("-o").arg(&profile).arg(&counts.0))?;
+    let guided = build(&root, &home, &format!("-Cprofile-use={}", profile.display()))?;
+
+    let binary = home.join("atoll");
+    fs::rename(guided, &binary).map_err(|e| format!("{}: {e}", binary.display()))?;
+    println!("{}", binary.display());
+    Ok(())
+}
+
+/// An `llvm-profdata` that runs.
+fn profdata() -> Result<PathBuf, String> {
+    let libraries = tell(Command::new("rustc").args(["--print", "target-libdir"]))?;
+    let places = match std::env::var_os("LLVM_PROFDATA") {
+        Some(named) => vec![named.into()],
+        None => vec![Path::new(&libraries).join("../bin/llvm-profdata"), "llvm-profdata".into()],
+    };
+    let runs = |place: &&PathBuf| tell(Command::new(place).args(["merge", "--help"])).is_ok();
+    places.iter().find(runs).cloned().ok_or(format!(
+        "none of {places:?} runs: `rustup component add llvm-tools`, or name one of the LLVM that \
+         `rustc -vV` shows in LLVM_PROFDATA"
+    ))
+}
+
+/// The release build with one more flag for the compiler; where its binary is.
+fn build(root: &Path, home: &Path, flag: &str) -> Result<PathBuf, String> {
+    // With a target named, build scripts and macros get no flags.
+    let host = tell(Command::new("rustc").args(["--print", "host-tuple"]))?;
+    let mut cargo = Command::new("cargo");
+    cargo.args(["build", "--release", "-p", "cli", "--target", &host, "--target-dir"]).arg(home);
+    let built = cargo.env("CARGO_ENCODED_RUSTFLAGS", flag).current_dir(root).status();
+    if !built.map_err(|e| format!("cargo: {e}"))?.success() {
+        return Err(format!("the build with {flag} failed"));
+    }
+    Ok(home.join(host).join("release/atoll"))
+}
+
+/// A process writes its counts when it ends in order.
+fn train(binary: &Path, folder: &Path) -> Outcome {
+    let data = Folder(folder.to_path_buf());
+    let mut cluster = Cluster::start(binary, &data.0)?;
+    let mut client = Client::connect(cluster.clients[0])?;
+    for clauses in KEYSPACES {
+        let words = ["KEYSPACE", "CREATE"].into_iter().chain(clauses.split(' '));
+        client.call(&words.collect::<Vec<_>>())?;
+    }
+    for (words, everywhere) in TRAINING {
+        eprintln!("training: atoll bench {words}");
+        let leader = [cluster.clients[cluster.leader()?]];
+        let mut bench = Command::new(binary);
+        bench.args(["bench", "--seconds", "2", "--warm-up", "0"]).args(words.split(' '));
+        for address in if everywhere { &cluster.clients[..] } else { &leader } {
+            bench.args(["--addr", &address.to_string()]);
+        }
+        tell(&mut bench)?;
+    }
+    // A start from the disk and a follower that catches up; then faults, the other protocols and the checkers.
+    cluster.terminate(0)?;
+    cluster.launch(0)?;
+    cluster.wait_ready()?;
+    (0..3).try_for_each(|node| cluster.terminate(node))?;
+    tell(Command::new(binary).args(["sim", "bench", "--runs", "1"])).map(drop)
+}
