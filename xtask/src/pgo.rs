@@ -16,7 +16,7 @@ const KEYSPACES: [&str; 4] = [
     "lease READS lease DRIFT=500ppm",
     "disk TABLE disk",
     "parts PARTITIONS 64",
-    "quorum CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2",
+    "quorum CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2 CONFLICT lww",
 ];
 
 /// Words for `atoll bench`, and whether it goes through all nodes instead of the leader of `default`. What none of
@@ -45,13 +45,16 @@ pub(crate) fn run(context: &Context) -> Outcome {
     let root = context.root.canonicalize().map_err(|e| e.to_string())?;
     let merger = profdata()?; // Before the first build, which is long.
     let home = target(&root).join("pgo");
-    let counts = Folder(home.join(format!("counts-{}", std::process::id())));
+    // Nothing of an earlier run may be taken for this one's: cargo looks at its flags, not at what they name.
+    if home.exists() {
+        fs::remove_dir_all(&home).map_err(|e| format!("{}: {e}", home.display()))?;
+    }
+    let counts = home.join("counts");
 
-    let counting = build(&root, &home, &format!("-Cprofile-generate={}", counts.0.display()))?;
-    train(&counting, &counts.0.join("cluster"))?;
-    // Under a new name each time: cargo looks at its flags, not at what they name.
-    let profile = counts.0.join("merged.profdata");
-    tell(Command::new(merger).arg("merge").arg("-o").arg(&profile).arg(&counts.0))?;
+    let counting = build(&root, &home, &format!("-Cprofile-generate={}", counts.display()))?;
+    train(&counting, &home.join("cluster"))?;
+    let profile = home.join("atoll.profdata");
+    tell(Command::new(merger).arg("merge").arg("-o").arg(&profile).arg(&counts))?;
     let guided = build(&root, &home, &format!("-Cprofile-use={}", profile.display()))?;
 
     let binary = home.join("atoll");
@@ -60,27 +63,35 @@ pub(crate) fn run(context: &Context) -> Outcome {
     Ok(())
 }
 
-/// An `llvm-profdata` that runs.
+/// An `llvm-profdata` that is no older than the compiler's LLVM: else it may not read the counts.
 fn profdata() -> Result<PathBuf, String> {
     let libraries = tell(Command::new("rustc").args(["--print", "target-libdir"]))?;
     let places = match std::env::var_os("LLVM_PROFDATA") {
         Some(named) => vec![named.into()],
         None => vec![Path::new(&libraries).join("../bin/llvm-profdata"), "llvm-profdata".into()],
     };
-    let runs = |place: &&PathBuf| tell(Command::new(place).args(["merge", "--help"])).is_ok();
-    places.iter().find(runs).cloned().ok_or(format!(
-        "none of {places:?} runs: `rustup component add llvm-tools`, or name one of the LLVM that \
-         `rustc -vV` shows in LLVM_PROFDATA"
+    let major = |command: &mut Command| {
+        let told = tell(command).ok()?;
+        let version = told.split_once("LLVM version")?.1.trim_start_matches([':', ' ']);
+        version.split('.').next()?.parse::<u32>().ok()
+    };
+    let ours = major(Command::new("rustc").arg("-vV")).ok_or("`rustc -vV` names no LLVM")?;
+    let fits = |place: &&PathBuf| major(Command::new(place).arg("--version")) >= Some(ours);
+    places.iter().find(fits).cloned().ok_or(format!(
+        "none of {places:?} is of LLVM {ours} or later: `rustup component add llvm-tools`, or name one in \
+         LLVM_PROFDATA"
     ))
 }
 
-/// The release build with one more flag for the compiler; where its binary is.
+/// The release build with one more flag than `RUSTFLAGS` has; where its binary is.
 fn build(root: &Path, home: &Path, flag: &str) -> Result<PathBuf, String> {
     // With a target named, build scripts and macros get no flags.
     let host = tell(Command::new("rustc").args(["--print", "host-tuple"]))?;
     let mut cargo = Command::new("cargo");
     cargo.args(["build", "--release", "-p", "cli", "--target", &host, "--target-dir"]).arg(home);
-    let built = cargo.env("CARGO_ENCODED_RUSTFLAGS", flag).current_dir(root).status();
+    let given = std::env::var("RUSTFLAGS").unwrap_or_default();
+    let flags: Vec<&str> = given.split_whitespace().chain([flag]).collect();
+    let built = cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")).current_dir(root).status();
     if !built.map_err(|e| format!("cargo: {e}"))?.success() {
         return Err(format!("the build with {flag} failed"));
     }
@@ -104,7 +115,11 @@ fn train(binary: &Path, folder: &Path) -> Outcome {
         for address in if everywhere { &cluster.clients[..] } else { &leader } {
             bench.args(["--addr", &address.to_string()]);
         }
-        tell(&mut bench)?;
+        let report = tell(&mut bench)?;
+        let summary = report.lines().find(|line| line.contains("operations a second"));
+        if !summary.is_some_and(|line| line.ends_with("no errors")) {
+            return Err(format!("a profile of errors is of no use:\n{report}"));
+        }
     }
     // A start from the disk and a follower that catches up; then faults, the other protocols and the checkers.
     cluster.terminate(0)?;

@@ -344,10 +344,9 @@ fn run<P: Served, J: Journal>(
         }
         let threads = (log, tables);
         let turns = Turns::new(Rc::clone(&shard), threads, progress, options.clock_error);
-        // A task like the readers, and so next after them: the runtime would first ask the kernel once more before it
-        // polls what it blocks on, a system call between each request and its turn.
-        let ended = tokio::task::spawn_local(turns.run(stop, config.request_timeout)).await;
-        ended.unwrap_or_else(|panicked| std::panic::resume_unwind(panicked.into_panic()));
+        // Not a task, though that would spare a system call: a task would get its turn behind all readers that are
+        // ready, and heartbeats would wait for thousands of clients. This gets one after every few dozen.
+        turns.run(stop, config.request_timeout).await;
         Ok(())
     };
     runtime.block_on(served)

@@ -408,7 +408,9 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             self.costs.dirty -= cost;
             self.costs.sent += cost;
             bytes += cost;
-            entries.push((key.to_vec(), slot.entry.as_ref().map(wire::encode)));
+            let room = usize::try_from(cost).expect("it is in memory");
+            let encoded = slot.entry.as_ref().map(|entry| wire::encode_sized(entry, room));
+            entries.push((key.to_vec(), encoded));
             keys.push(key);
         }
         if !entries.is_empty() {
