@@ -27,5 +27,5 @@ pub use timers::Timers;
 pub use core::time::Duration;
 
 /// A reference-counted, immutable byte string: shared between log, network and table without copying. It stays on
-/// its thread, as a node does: counting atomically took a twentieth of a pipelined command (docs/performance.md).
+/// its thread, as a node does: atomic counts are dear (docs/decisions/2026-12-26-bytes-on-one-thread.md).
 pub type Bytes = alloc::rc::Rc<[u8]>;
