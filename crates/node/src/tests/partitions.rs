@@ -199,3 +199,13 @@ fn a_run_of_like_commands_ends_where_a_key_lives_elsewhere() {
         trio.run(0, 1, &["GET one:1", "GET one:10", "GET one:2"]).starts_with("$1 v $1 v -NOPERM")
     );
 }
+
+/// Else the batch would be taken for one that only reads.
+#[test]
+fn a_run_of_reads_ends_at_a_write_of_the_same_shape() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["SET n 1"]);
+    let replies = trio.run(0, 1, &["GET n", "GET n", "GET n", "INCR n", "GET n"]);
+    assert_eq!(replies, "$1 1 $1 1 $1 1 :2 $1 2");
+    assert_eq!(trio.run(1, 1, &["GET n"]), "$1 2");
+}

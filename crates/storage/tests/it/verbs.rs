@@ -189,10 +189,12 @@ fn zeros_are_written_ahead_in_bounded_pieces() {
     let mut pieces = 1;
     while log.maintain().unwrap() {
         assert_eq!(size(&shared) - before, 1 << 20, "a commit never waits for more");
+        assert!(!log.is_prepared(), "the log's thread would sleep with zeros left to write");
         before = size(&shared);
         pieces += 1;
     }
     assert_eq!((pieces, size(&shared)), (5, 10 << 20));
+    assert!(log.is_prepared(), "the log's thread would never sleep");
     assert!(!log.maintain().unwrap(), "one ahead is enough");
 }
 
