@@ -48,7 +48,7 @@ impl<D: Disk + Send + 'static> Journal for Log<D> {
     }
 
     fn maintain(&mut self) -> Result<(), String> {
-        Log::maintain(self).map(drop).map_err(|e| e.to_string())
+        Log::maintain(self).map_err(|e| e.to_string())
     }
 
     fn is_prepared(&self) -> bool {

@@ -281,9 +281,9 @@ impl<D: Disk> Log<D> {
         self.start = self.start.max(before.min(self.next));
     }
 
-    /// Does one bounded piece of preparing the next segment; true if there is more to do. Called by the log's
-    /// thread after each sync and when it is idle.
-    pub fn maintain(&mut self) -> Result<bool, LogError> {
+    /// Does one bounded piece of preparing the next segment, unless it [is prepared](Log::is_prepared). For the time
+    /// in which no commit waits.
+    pub fn maintain(&mut self) -> Result<(), LogError> {
         if self.failed {
             return Err(LogError::Stopped);
         }

@@ -276,7 +276,9 @@ impl<'a> Walk<'a> {
             }
         }
         if self.segments.is_empty() {
-            while slots.prepare(&mut disk)? {}
+            while !slots.is_prepared() {
+                slots.prepare(&mut disk)?;
+            }
         }
         slots.sync_folder(&mut disk)?;
         let log = Log {

@@ -120,10 +120,10 @@ impl Slots {
         Ok(begun.map_or_else(|| self.ready.remove(0), |(slot, _)| slot))
     }
 
-    /// Writes and syncs one piece of zeros ahead; true if there is more to do.
-    pub(super) fn prepare<D: Disk>(&mut self, disk: &mut D) -> Result<bool, LogError> {
+    /// Writes and syncs one piece of zeros ahead, if any is missing.
+    pub(super) fn prepare<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
         if self.is_prepared() {
-            return Ok(false);
+            return Ok(());
         }
         let (slot, done) = self.filling.unwrap_or_else(|| {
             self.highest += 1;
@@ -139,12 +139,12 @@ impl Slots {
         // Piece by piece: one sync of a whole segment's zeros would hold up the commits behind it.
         disk.sync(&name(slot))?;
         if done + len < self.segment_bytes {
-            return Ok(true);
+            return Ok(());
         }
         self.filling = None;
         self.sync_folder(disk)?;
         self.ready.push(slot);
-        Ok(self.ready.len() < self.ahead)
+        Ok(())
     }
 
     /// Whether as many slots are ready as should be.

@@ -238,7 +238,9 @@ fn losing_the_last_batch_never_makes_a_released_segment_look_damaged() {
         let mut append = |log: &mut Log<SimDisk>, batch: Batch| {
             log.append(&batch).unwrap();
             log.sync().unwrap();
-            while log.maintain().unwrap() {}
+            while !log.is_prepared() {
+                log.maintain().unwrap();
+            }
             all.extend(records_of(&batch));
         };
         let first = if oversize { oversized(Position(0)) } else { Batch::new(Position(0)) };

@@ -97,7 +97,9 @@ fn segments_are_recycled_over_many_generations() {
     for round in 0..2_000 {
         all.extend(append(&mut log, &mut prng, 300));
         let durable = log.sync().unwrap();
-        while log.maintain().unwrap() {}
+        while !log.is_prepared() {
+            log.maintain().unwrap();
+        }
         released = Position(durable.0.saturating_sub(20));
         log.release(released);
         most = most.max(log.disk_mut().list().unwrap().len());
@@ -131,7 +133,9 @@ fn what_is_released_in_two_steps_is_used_again() {
     let mut write = |log: &mut Log<SimDisk>| {
         append(log, &mut prng, 100);
         log.sync().unwrap();
-        while log.maintain().unwrap() {}
+        while !log.is_prepared() {
+            log.maintain().unwrap();
+        }
     };
     for _ in 0..20 {
         let mut marks = Vec::new();
@@ -186,16 +190,15 @@ fn zeros_are_written_ahead_in_bounded_pieces() {
     };
     let mut before = size(&shared);
     assert_eq!(before, 5 << 20, "the first segment is ready at open");
-    let mut pieces = 1;
-    while log.maintain().unwrap() {
-        assert_eq!(size(&shared) - before, 1 << 20, "a commit never waits for more");
+    for _ in 0..5 {
         assert!(!log.is_prepared(), "the log's thread would sleep with zeros left to write");
+        log.maintain().unwrap();
+        assert_eq!(size(&shared) - before, 1 << 20, "a commit never waits for more");
         before = size(&shared);
-        pieces += 1;
     }
-    assert_eq!((pieces, size(&shared)), (5, 10 << 20));
     assert!(log.is_prepared(), "the log's thread would never sleep");
-    assert!(!log.maintain().unwrap(), "one ahead is enough");
+    log.maintain().unwrap();
+    assert_eq!(size(&shared), 10 << 20, "one ahead is enough");
 }
 
 #[test]
