@@ -6,6 +6,7 @@ mod links;
 mod log;
 mod node;
 mod socket;
+mod turns;
 
 use self::core::Core;
 use crate::handle::{Opened, start_with};

@@ -4,6 +4,7 @@ use crate::shard::Served;
 use node::{ConnId, Output, Request, Status};
 use protocol::{Digest, Effects, Input, Protocol, Record, Renaming};
 use std::collections::BTreeMap;
+use std::sync::Barrier;
 use stdx::{Duration, Instant, NodeId, Now, Position, Prng};
 use wire::resp::Args;
 use wire::{Reader, Wire, WireError};
@@ -23,12 +24,18 @@ impl Wire for Said {
 
 impl Record for Said {}
 
+/// `STAND` meets a test here twice: in between, the node's thread stands still.
+pub(crate) static STANDING: Barrier = Barrier::new(2);
+
 #[derive(Clone, Debug)]
 pub(crate) struct Core {
     me: NodeId,
     kept: u64,
     heard: BTreeMap<NodeId, u64>,
     open: usize,
+    /// Commands of this turn, and the most of any.
+    taken: usize,
+    most: usize,
     /// Answered at the deadline.
     late: Vec<(Instant, ConnId)>,
 }
@@ -42,7 +49,14 @@ impl Core {
             report: false,
         };
         let number = |i| String::from_utf8_lossy(args.get(i)).parse::<u64>().unwrap_or(0);
+        self.taken += 1;
         match args.get(0) {
+            b"STAND" => {
+                STANDING.wait();
+                STANDING.wait();
+                out.output(reply(b"+OK\r\n"));
+            }
+            b"MOST" => out.output(reply(format!(":{}\r\n", self.most).as_bytes())),
             b"PING" => out.output_early(reply(b"+PONG\r\n")),
             b"KEEP" => {
                 out.persist(Said(args.get(1).to_vec()));
@@ -86,7 +100,7 @@ impl Protocol for Core {
         records: impl Iterator<Item = (Position, Said)>,
     ) -> Core {
         let kept = records.count() as u64;
-        Core { me, kept, heard: BTreeMap::new(), open: 0, late: Vec::new() }
+        Core { me, kept, heard: BTreeMap::new(), open: 0, taken: 0, most: 0, late: Vec::new() }
     }
 
     fn step(&mut self, now: Now, input: Input<Core>, out: &mut Effects<Core>) {
@@ -113,6 +127,10 @@ impl Protocol for Core {
                 }
             }
         }
+    }
+
+    fn end_turn(&mut self, _: Now, _: &mut Effects<Core>) {
+        self.most = self.most.max(std::mem::take(&mut self.taken));
     }
 
     fn deadline(&self) -> Option<Instant> {
