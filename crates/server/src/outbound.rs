@@ -94,8 +94,9 @@ impl Outbound {
         self.broken.get()
     }
 
-    pub(crate) fn waiting(&self) -> bool {
-        self.outbox.borrow().len() > 0
+    /// How many bytes wait.
+    pub(crate) fn waiting(&self) -> usize {
+        self.outbox.borrow().len()
     }
 
     pub(crate) fn dropped(&self) -> u64 {

@@ -194,7 +194,7 @@ async fn speak(stream: Stream, to: &Outbound) -> LinkError {
                 Ok(_) => LinkError::OutOfTurn,
                 Err(e) => LinkError::Io(e),
             },
-            _ = writing.writable(), if to.waiting() => to.flush(),
+            _ = writing.writable(), if to.waiting() > 0 => to.flush(),
             () = to.changed.notified() => {}
         }
     }

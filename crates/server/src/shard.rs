@@ -366,6 +366,8 @@ impl<P: Served> Turns<P> {
             }
         }
         // Peers first: they work on the next round while the replies to the last one are written, a system call each.
+        // Who gets much is catching up, and no commit waits for it.
+        self.spoken.sort_by_key(|peer| peer.waiting());
         for peer in self.spoken.drain(..) {
             peer.flush();
         }
