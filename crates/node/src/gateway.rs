@@ -218,8 +218,8 @@ pub(crate) struct Busy {
 /// Why it waits.
 #[derive(Clone, Debug)]
 pub(crate) enum What {
-    /// One part; a reply for each command.
-    Batch,
+    /// One part; a reply for each command. The row of them all, if they have the same.
+    Batch(Option<&'static data::Spec>),
     /// One part; its reply and those made here become EXEC's.
     Exec {
         /// Replies of queued commands that need no group, by place.

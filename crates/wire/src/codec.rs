@@ -155,21 +155,34 @@ impl Wire for u64 {
         }
         out.push(rest as u8);
     }
+    /// Nearly all are counts and lengths, of a byte or two.
+    #[inline]
     fn decode(from: &mut Reader<'_>) -> Result<u64, WireError> {
-        let mut value = 0u64;
-        // The reader moves once: byte by byte, each read would wait for the write before it.
-        for (at, byte) in from.rest.iter().enumerate() {
-            if at == 9 && *byte > 1 {
-                return Err(WireError::Invalid("u64"));
+        let (value, rest) = match from.rest {
+            [low @ ..0x80, rest @ ..] => (u64::from(*low), rest),
+            [low, high @ ..0x80, rest @ ..] => {
+                (u64::from(low & 0x7f) | u64::from(*high) << 7, rest)
             }
-            value |= u64::from(byte & 0x7f) << (7 * at);
-            if byte & 0x80 == 0 {
-                from.rest = &from.rest[at + 1..];
-                return Ok(value);
-            }
-        }
-        Err(WireError::Truncated)
+            bytes => any_number(bytes)?,
+        };
+        from.rest = rest;
+        Ok(value)
     }
+}
+
+/// The number that `bytes` begin with, and what follows it.
+fn any_number(bytes: &[u8]) -> Result<(u64, &[u8]), WireError> {
+    let mut value = 0u64;
+    for (at, byte) in bytes.iter().enumerate() {
+        if at == 9 && *byte > 1 {
+            return Err(WireError::Invalid("u64"));
+        }
+        value |= u64::from(byte & 0x7f) << (7 * at);
+        if byte & 0x80 == 0 {
+            return Ok((value, &bytes[at + 1..]));
+        }
+    }
+    Err(WireError::Truncated)
 }
 
 macro_rules! narrow {

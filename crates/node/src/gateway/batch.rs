@@ -17,6 +17,17 @@ const FORESEEN: usize = 32;
 /// A batch takes no further command once it has this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 
+/// Commands that travel together.
+pub(super) struct Pipeline {
+    /// As the client sent them.
+    pub(super) commands: Vec<Args>,
+    /// As their group gets them.
+    pub(super) operation: Operation,
+    pub(super) write: bool,
+    /// Their row, if all have the same.
+    pub(super) only: Option<&'static Spec>,
+}
+
 /// The part of a command's first key that may name a keyspace.
 fn prefix(args: &Args) -> Option<&[u8]> {
     let key = args.get(1);
@@ -41,21 +52,23 @@ fn like<'a>(model: &Args, next: impl Iterator<Item = &'a Args>, bytes: &mut usiz
 }
 
 impl Node {
-    /// A command and those queued behind it that go to the same group; their request, and whether it writes.
+    /// A command and those queued behind it that go to the same group.
     pub(super) fn gather(
         &mut self,
         now: Now,
         (id, group): (ConnId, GroupId),
         (spec, args): Known,
-    ) -> (Vec<Args>, Operation, bool) {
+    ) -> Pipeline {
         // A request of etcd has a revision, and so an entry, of its own.
         let most = if self.is_singled_out(id) || spec.is_etcd() { 1 } else { BATCH_COMMANDS };
         let room = 1 + self.gateway.conns[&id].queue.len().min(FORESEEN);
         let (mut commands, mut items) = (Vec::with_capacity(room), Vec::with_capacity(room));
+        let mut only = Some(spec);
         let (mut next, mut write, mut bytes) = (Some((spec, args)), false, 0);
         while let Some((spec, args)) = next.take() {
             let sent = self.for_group(group, spec, &args);
             write |= spec.is_write();
+            only = only.filter(|only| core::ptr::eq(*only, spec));
             bytes += sent.bytes_len();
             items.push(Item::Command(sent));
             commands.push(args);
@@ -71,7 +84,7 @@ impl Node {
                 next = self.next_for(now, id, group);
             }
         }
-        (commands, Operation::Batch(items), write)
+        Pipeline { commands, operation: Operation::Batch(items), write, only }
     }
 
     /// Takes a connection's next command, if it may travel to this group with those before it.

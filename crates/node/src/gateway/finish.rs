@@ -155,7 +155,7 @@ impl Node {
         self.gateway.stats.completed(&busy, now.mono.since(busy.since));
         let conn = self.gateway.conns.get_mut(&id).expect("just seen");
         match busy.what.clone() {
-            What::Batch => {
+            What::Batch(_) => {
                 let replies = &busy.parts[0].replies;
                 let done = replies.len().min(busy.commands.len());
                 // Room for all of them at once; a line's marks and length take a little more.
@@ -394,7 +394,7 @@ impl Busy {
     /// Whether a part may have so many replies. A batch may end early, but not before its first command.
     fn fits(&self, replies: usize) -> bool {
         match self.what {
-            What::Batch => (1..=self.commands.len()).contains(&replies),
+            What::Batch(_) => (1..=self.commands.len()).contains(&replies),
             _ => replies > 0,
         }
     }

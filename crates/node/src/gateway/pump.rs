@@ -1,5 +1,6 @@
 //! Takes queued commands and turns them into answers made here or requests to groups.
 
+use super::batch::Pipeline;
 use super::route::Route;
 use super::stats::End;
 use super::tracking::{Tracking, keys_in};
@@ -224,9 +225,10 @@ impl Node {
                 self.block(now, id, group, args, out)
             }
             Route::One(group) => {
-                let (commands, operation, write) = self.gather(now, (id, group), (spec, args));
+                let Pipeline { commands, operation, write, only } =
+                    self.gather(now, (id, group), (spec, args));
                 self.track(id, commands.iter().flat_map(|args| keys_in(group, args)));
-                self.wait(now, id, What::Batch, commands);
+                self.wait(now, id, What::Batch(only), commands);
                 self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
                 Ok(())
             }

@@ -227,7 +227,11 @@ impl Node {
     pub(super) fn time(&mut self, now: Now, id: ConnId, busy: &Busy) {
         let asked = matches!(
             busy.what,
-            What::Batch | What::Exec { .. } | What::Relay { .. } | What::Spread(..) | What::Watch
+            What::Batch(_)
+                | What::Exec { .. }
+                | What::Relay { .. }
+                | What::Spread(..)
+                | What::Watch
         );
         let usual = self.config.request_timeout;
         let whole = self.gateway.conns.get(&id).and_then(|conn| conn.timeout).unwrap_or(usual);

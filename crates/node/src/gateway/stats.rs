@@ -137,17 +137,15 @@ impl Stats {
     /// What a connection waited for has come.
     pub(super) fn completed(&mut self, busy: &Busy, took: Duration) {
         let mut replies: &[Reply] = &[];
-        if let What::Batch | What::Relay { .. } = busy.what {
+        if let What::Batch(_) | What::Relay { .. } = busy.what {
             replies = busy.parts.first().map_or(&[], |part| &part.replies);
         } else if !matches!(busy.what, What::Exec { .. } | What::Spread(..) | What::Watch) {
             return; // It goes on.
         }
         // Most pipelines ask the same again and again, and hear no error.
-        if let [first, rest @ ..] = &busy.commands[..]
-            && replies.len() == busy.commands.len()
-            && rest.iter().all(|args| args.name() == first.name())
+        if let What::Batch(Some(spec)) = busy.what
+            && spec.subs.is_empty()
             && !replies.iter().any(Reply::is_error)
-            && let Some(spec) = data::lookup(first.name()).filter(|spec| spec.subs.is_empty())
         {
             return self.calls(spec.name).add(took, replies.len() as u64);
         }

@@ -18,6 +18,15 @@ fn settings_are_taken_all_or_none() {
 }
 
 #[test]
+fn each_command_of_a_pipeline_is_counted_under_its_own_name() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["GET a", "get b", "GET c", "GET d"]);
+    trio.run(0, 1, &["GET a", "GET b", "GET c", "STRLEN d", "GET e"]);
+    let info = trio.run(0, 1, &["INFO commandstats"]);
+    assert!(info.contains("_get:calls=8,") && info.contains("_strlen:calls=1,"), "{info}");
+}
+
+#[test]
 fn commands_and_errors_are_counted() {
     let mut trio = Trio::new();
     trio.run(0, 1, &["SET a x", "INCR a", "GET a", "GET a", "GET", "CLIENT ID", "nonsense"]);

@@ -29,6 +29,19 @@ struct Places {
 }
 
 impl Places {
+    /// The `len` that `next` gives. Each has its own line, so that they stay in registers: stored one by one and
+    /// moved together, they would make the processor wait for its own stores.
+    #[inline]
+    fn of<E>(len: u32, mut next: impl FnMut() -> Result<(u32, u32), E>) -> Result<Places, E> {
+        let mut nth = |i| if i < len { next() } else { Ok((0, 0)) };
+        let first = [nth(0)?, nth(1)?, nth(2)?, nth(3)?, nth(4)?];
+        let rest = match len as usize > IN_PLACE {
+            true => Some(Rc::new((short(IN_PLACE)..len).map(nth).collect::<Result<_, _>>()?)),
+            false => None,
+        };
+        Ok(Places { len, first, rest })
+    }
+
     fn push(&mut self, place: (u32, u32)) {
         match self.first.get_mut(self.len as usize) {
             Some(free) => *free = place,
@@ -117,14 +130,15 @@ impl Words {
 }
 
 impl Args {
-    /// Appends the argument at `place` of the bytes that it shares.
-    pub(super) fn point(&mut self, place: Range<usize>) {
-        self.places.push((short(place.start), short(place.len())));
-    }
-
-    /// A command without arguments yet, which will [`Args::point`] into `shared`.
-    pub(super) fn within(shared: &Bytes) -> Args {
-        Args { shared: Bytes::clone(shared), places: Places::default() }
+    /// The command of `count` arguments that stand in `shared` where `next` says, if it knows them all.
+    #[inline]
+    pub(super) fn within(
+        shared: &Bytes,
+        count: usize,
+        mut next: impl FnMut() -> Option<Range<usize>>,
+    ) -> Option<Args> {
+        let next = || next().map(|place| (short(place.start), short(place.len()))).ok_or(());
+        Some(Args { places: Places::of(short(count), next).ok()?, shared: Bytes::clone(shared) })
     }
 
     /// Appends one argument, for commands made by hand: each call copies the command. Panics past 4 GiB.
@@ -235,6 +249,7 @@ impl Wire for Args {
         }
     }
 
+    #[inline]
     fn decode(from: &mut Reader<'_>) -> Result<Args, WireError> {
         let count = from.count()?;
         if count == 0 {
@@ -243,15 +258,11 @@ impl Wire for Args {
         // Places count from the start of what is shared: the whole input, or a copy of the command.
         let (whole, start) = (from.whole(), from.clone());
         let before = whole.map_or(0, |whole| whole.len() - start.remaining());
-        let mut places = Places::default();
-        for _ in 0..count {
+        let fit = |n: usize| u32::try_from(n).map_err(|_| WireError::Invalid("command of 4 GiB"));
+        let places = Places::of(fit(count)?, || {
             let len = from.bytes()?.len();
-            let at = before + start.remaining() - from.remaining() - len;
-            let (Ok(at), Ok(len)) = (u32::try_from(at), u32::try_from(len)) else {
-                return Err(WireError::Invalid("command of 4 GiB"));
-            };
-            places.push((at, len));
-        }
+            Ok((fit(before + start.remaining() - from.remaining() - len)?, fit(len)?))
+        })?;
         let shared = whole.map_or_else(|| Bytes::from(start.until(from)), Bytes::clone);
         Ok(Args { shared, places })
     }

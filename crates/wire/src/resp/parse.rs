@@ -180,12 +180,11 @@ impl Parser {
         let one = |from: usize| {
             let (count, mut at) =
                 usual(input, from, b'*').filter(|(count, _)| *count <= multibulk)?;
-            let mut args = Args::within(&shared);
-            for _ in 0..count {
+            let args = Args::within(&shared, count, || {
                 let (len, start) = usual(input, at, b'$').filter(|(len, _)| *len <= bulk)?;
-                args.point(start..start + len);
                 at = start + len + 2;
-            }
+                Some(start..start + len)
+            })?;
             (at <= input.len()).then_some((args, at))
         };
         let mut taken = 0;
