@@ -118,8 +118,8 @@ impl Node {
     /// Asserts of one group what holds of all: a different one each time it is called, so that the cost does not grow
     /// with their number.
     pub(crate) fn check_one(&self, turn: u64) {
-        let Some((last, _)) = self.groups.last_key_value() else { return };
-        let next = self.groups.range(turn % (last + 1)..).next();
+        let Some(last) = self.groups.last() else { return };
+        let next = self.groups.around(turn % (last + 1)).next();
         let (id, group) = next.expect("not beyond the last");
         group.machine.check();
         assert_eq!(*id, group.info.group, "a group under another's number");

@@ -74,8 +74,7 @@ impl Node {
 
     /// Goes on with the scan: some keys of some groups, those that come after where it ended the last time.
     fn check_sums(&mut self, out: &mut Effects<Node>) {
-        let from = self.census.scanned;
-        let behind = self.groups.range(from..).chain(self.groups.range(..from));
+        let behind = self.groups.around(self.census.scanned);
         let ids: Vec<GroupId> = behind.map(|(id, _)| *id).take(GROUPS).collect();
         self.census.scanned = ids.last().map_or(0, |last| last + 1);
         ids.into_iter().for_each(|id| self.check_sum(id, out));

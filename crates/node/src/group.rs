@@ -174,7 +174,7 @@ impl Group {
     pub(crate) fn applied_mark(&self) -> raft::Mark {
         let index = self.machine.applied();
         let configuration = self.raft.configuration_at(index).clone();
-        raft::Mark { index, term: self.applied_term, configuration }
+        raft::Mark { index, term: self.applied_term, configuration: Box::new(configuration) }
     }
 
     /// The node that leads, if known.

@@ -193,7 +193,7 @@ impl Node {
         let early = self.config.planted.is(Mutant::RaiseEarly);
         let level = if early { self.config.level } else { common };
         if level > self.catalog().level() {
-            let (operation, epoch) = (Operation::Catalog(Change::Raise { level }), 0);
+            let (operation, epoch) = (Operation::Catalog(Box::new(Change::Raise { level })), 0);
             // If it is lost, or not taken now, a member's next word or the next leader raises it.
             let body = Body { session: None, epoch, operation };
             let _ = self.propose(now, CATALOG_GROUP, vec![body], out);

@@ -3,7 +3,7 @@
 //! Invariants: two replicas that applied the same index are equal, and so are their snapshots byte for byte;
 //! `time` never goes back and is the highest stamp applied; nothing here reads another clock.
 
-use crate::catalog::{Beside, Catalog, Changed};
+use crate::catalog::{Beside, Catalog, Change, Changed};
 use crate::group::Asker;
 use crate::proposal::{Body, Operation, Outcome, Proposal};
 use crate::restore::Loading;
@@ -241,7 +241,7 @@ impl Machine {
                 Outcome::Done(vec![Reply::ok()])
             }
             (State::Catalog(catalog), Operation::Catalog(change)) => {
-                Outcome::Done(vec![changed(&catalog.change(change.clone()))])
+                Outcome::Done(vec![changed(&catalog.change(Change::clone(change)))])
             }
             (State::Keyspace(keys), Operation::Wait { .. }) if keys.is_partial(planted) => {
                 Outcome::Done(vec![crate::restore::partial()])

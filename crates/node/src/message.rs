@@ -253,7 +253,7 @@ pub enum Record {
         lost: Vec<Lost>,
     },
     /// A replica exists from here on. Without this record none votes, accepts or acknowledges.
-    Created(Replica),
+    Created(Box<Replica>),
     /// A peer was seen in a new life or for the first time.
     Peer(Identity),
     /// What is in force in the cluster, and how far the logs of peers must reach; each replaces the one before.

@@ -172,7 +172,7 @@ impl Node {
             let asked = self.gateway.ops.values().any(|op| op.owner == Owner::Move(id));
             if !asked {
                 let change = Change::Moved { name, epoch: it.epoch, given_up };
-                let request = (Owner::Move(id), true, Operation::Catalog(change));
+                let request = (Owner::Move(id), true, Operation::Catalog(Box::new(change)));
                 self.request(now, CATALOG_GROUP, request, out);
             }
             return;

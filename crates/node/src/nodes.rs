@@ -106,7 +106,12 @@ impl Node {
             true => NodeChange::Arrive { node, disk, address, zone },
             false => NodeChange::Present { node, disk, address, zone },
         });
-        self.request(now, CATALOG_GROUP, (Owner::Register, true, Operation::Catalog(change)), out);
+        self.request(
+            now,
+            CATALOG_GROUP,
+            (Owner::Register, true, Operation::Catalog(Box::new(change))),
+            out,
+        );
     }
 
     /// How many nodes may hold replicas of keyspaces.
@@ -141,7 +146,7 @@ impl Node {
             return;
         }
         if let Some(change) = self.next_change(now).or_else(|| self.give_up_lost(now)) {
-            let request = (Owner::Steward, true, Operation::Catalog(change));
+            let request = (Owner::Steward, true, Operation::Catalog(Box::new(change)));
             self.request(now, CATALOG_GROUP, request, out);
         }
     }

@@ -303,7 +303,7 @@ fn next_base(
             Record::Created(replica) => {
                 if let Some((.., replicas, _)) = &mut base {
                     replicas.retain(|held| held.group != replica.group);
-                    replicas.push(replica.clone());
+                    replicas.push(Replica::clone(replica));
                 }
             }
             Record::Moves(moves) => {

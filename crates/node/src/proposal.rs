@@ -69,7 +69,7 @@ pub enum Operation {
         epoch: u64,
     },
     /// A change of the catalog.
-    Catalog(Change),
+    Catalog(Box<Change>),
     /// Read only: how many keys have the prefix `name:`, scanned from `cursor`.
     CountPrefix {
         /// The keyspace being declared.

@@ -76,7 +76,7 @@ pub(crate) fn rebuild(
         vouching: Default::default(),
         level: others.level,
         stopped: false,
-        groups: BTreeMap::new(),
+        groups: Default::default(),
         census: Default::default(),
         effects: Default::default(),
         quorums,
@@ -231,16 +231,14 @@ impl Node {
         } else {
             self.moves.founders(info)
         };
+        // Every node routes by the catalog, and a client that declares a keyspace waits until its node has heard of it.
+        let leeway =
+            if info.group == CATALOG_GROUP { Duration::ZERO } else { self.config.heartbeat };
         raft::Config {
             election: self.config.election,
             heartbeat: self.config.heartbeat,
-            tell_within: self.config.heartbeat / 5,
-            // Every node routes by the catalog, whether or not a commit waits for it.
-            spare_for: if info.group == CATALOG_GROUP {
-                Duration::ZERO
-            } else {
-                self.config.heartbeat / 10
-            },
+            tell_within: leeway / 5,
+            spare_for: leeway / 10,
             // Small in the simulator, so that snapshots are sent and appends take several messages.
             keep_bytes: usize::try_from(self.config.snapshot_bytes)
                 .map_or(16 << 20, |b| b.min(16 << 20)),
@@ -284,7 +282,7 @@ impl Node {
                 self.moves.founders.insert(id, founders);
                 out.persist(Record::Moves(self.moves.clone()));
             }
-            let at = out.persist(Record::Created(info.clone()));
+            let at = out.persist(Record::Created(Box::new(info.clone())));
             let machine = Machine::keyspace(self.empty_db(&info), self.config.planted);
             let rng = self.rng.fork(id);
             self.rng.next_u64();

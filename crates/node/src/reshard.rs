@@ -270,8 +270,8 @@ impl Node {
             (!matches!(way.stage, Handover::Clearing(_))).then_some(way.from)
         };
         let copied: Vec<GroupId> = self.catalog().reshards().filter_map(copied).collect();
-        let over = self.groups.iter_mut().filter(|(id, _)| !copied.contains(id));
-        over.filter_map(|(_, group)| group.machine.keys_mut()).for_each(|keys| keys.db.unfollow());
+        let over = self.groups.values_mut().filter(|group| !copied.contains(&group.info.group));
+        over.filter_map(|group| group.machine.keys_mut()).for_each(|keys| keys.db.unfollow());
     }
 
     /// What is copied ahead from here: the group that gets it, how many bytes it has, and about how many it will have.
@@ -316,7 +316,7 @@ impl Node {
         let (group, write, operation) = match &progress.step {
             Step::CopyAnew => {
                 let change = Change::CopyAnew { name: keyspace, epoch };
-                (CATALOG_GROUP, true, Operation::Catalog(change))
+                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
             }
             Step::Follow(at) => {
                 (from, false, Operation::Follow { keyspace, slice, at: *at, bytes, copy })
@@ -348,7 +348,7 @@ impl Node {
             }
             Step::Report => {
                 let change = Change::Resharded { name: keyspace, epoch };
-                (CATALOG_GROUP, true, Operation::Catalog(change))
+                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
             }
         };
         // The answer may come before the number is known here: it is the next one given out.

@@ -185,7 +185,7 @@ impl Node {
         let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
         if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok()) {
             self.gateway.surveys.known.clear(); // They will be others.
-            let change = Operation::Catalog(cut);
+            let change = Operation::Catalog(Box::new(cut));
             self.request(now, CATALOG_GROUP, (Owner::Nobody, true, change), out);
         }
         self.survey_next(now, out);

@@ -37,7 +37,7 @@ pub struct Node {
     pub(crate) level: u16,
     /// Waits for its end.
     pub(crate) stopped: bool,
-    pub(crate) groups: BTreeMap<GroupId, Box<Group>>,
+    pub(crate) groups: stdx::Numbered<GroupId, Box<Group>>,
     /// What is known of all of them without a look at each.
     pub(crate) census: Census,
     /// What a core emits while it is driven.

@@ -69,7 +69,7 @@ impl Protocol for Node {
     }
 
     fn digest(&self, names: &Renaming, into: &mut Digest) {
-        for (id, group) in &self.groups {
+        for (id, group) in self.groups.iter() {
             into.write_u64(*id);
             group.raft.digest(names, into);
             into.write_u64(group.machine.digest());

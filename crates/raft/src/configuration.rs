@@ -66,7 +66,7 @@ impl Configuration {
 
     /// All members.
     pub fn members(&self) -> NodeSet {
-        self.electors().iter().chain(self.learners.iter()).collect()
+        self.voters.iter().chain(self.outgoing.iter()).chain(self.learners.iter()).collect()
     }
 
     /// Who votes, in either half.

@@ -1,6 +1,7 @@
 //! What the replicated log holds, and what must outlive a crash.
 
 use crate::Configuration;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use protocol::NodeId;
 use stdx::Bytes;
@@ -26,7 +27,7 @@ pub enum Kind {
     /// A command of the state machine, opaque here.
     Command(Bytes),
     /// The members from this entry on, committed or not (section 4.1).
-    Config(Configuration),
+    Config(Box<Configuration>),
 }
 wire_enum!(Kind, version 1 { 1 => Noop, 2 => Command(payload), 3 => Config(configuration) });
 
@@ -38,7 +39,8 @@ impl Entry {
         match &self.kind {
             Kind::Noop => FIXED,
             Kind::Command(payload) => FIXED + payload.len(),
-            Kind::Config(Configuration { voters, outgoing, learners }) => {
+            Kind::Config(configuration) => {
+                let Configuration { voters, outgoing, learners } = &**configuration;
                 FIXED + MEMBER * (voters.len() + outgoing.len() + learners.len())
             }
         }
@@ -53,7 +55,7 @@ pub struct Mark {
     /// The term of that entry.
     pub term: u64,
     /// The members as of that entry.
-    pub configuration: Configuration,
+    pub configuration: Box<Configuration>,
 }
 wire_struct!(Mark { index, term, configuration });
 
@@ -61,6 +63,7 @@ wire_struct!(Mark { index, term, configuration });
 pub(crate) mod plain {
     use super::Mark;
     use crate::Configuration;
+    use alloc::boxed::Box;
     use alloc::vec::Vec;
     use wire::{Reader, Wire, WireError};
 
@@ -74,7 +77,7 @@ pub(crate) mod plain {
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Mark, WireError> {
         let (index, term) = (Wire::decode(from)?, Wire::decode(from)?);
         let configuration = Configuration::of(Wire::decode(from)?);
-        Ok(Mark { index, term, configuration })
+        Ok(Mark { index, term, configuration: Box::new(configuration) })
     }
 }
 

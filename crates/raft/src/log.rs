@@ -64,7 +64,7 @@ impl Log {
     /// The configurations in force at `index` and after it, in order. Nothing is known of those before the mark's.
     pub(crate) fn configurations_from(&self, index: u64) -> impl Iterator<Item = &Configuration> {
         let past = self.configurations.partition_point(|(at, _)| *at <= index);
-        let first = past.checked_sub(1).map_or(&self.mark.configuration, |at| {
+        let first = past.checked_sub(1).map_or(&*self.mark.configuration, |at| {
             let (_, in_force) = &self.configurations[at];
             in_force
         });
@@ -135,7 +135,7 @@ impl Log {
         assert!(entry.term >= last.term, "terms fall: {} after {last:?}", entry.term);
         self.bytes_after += entry.bytes();
         if let Kind::Config(configuration) = &entry.kind {
-            self.configurations.push_back((entry.index, configuration.clone()));
+            self.configurations.push_back((entry.index, Configuration::clone(configuration)));
         }
         self.entries.push_back(entry);
     }
@@ -224,7 +224,7 @@ impl Log {
         }
         let after_mark = self.entries.iter().filter(|entry| entry.index > self.mark.index);
         let brought = after_mark.filter_map(|entry| match &entry.kind {
-            Kind::Config(configuration) => Some((entry.index, configuration)),
+            Kind::Config(configuration) => Some((entry.index, &**configuration)),
             Kind::Noop | Kind::Command(_) => None,
         });
         let held = self.configurations.iter().filter(|(at, _)| *at > self.base.index);

@@ -8,6 +8,7 @@ use crate::state::{CatchUp, Flow, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Configuration, Ignored, Kind, Output, Raft, Refusal};
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, quorum};
 
@@ -118,7 +119,7 @@ impl Raft {
             return Err(Ignored::ChangeRefused);
         }
         let next = self.configuration().towards(voters, learners);
-        let index = self.append_own([Kind::Config(next)], out);
+        let index = self.append_own([Kind::Config(Box::new(next))], out);
         // Early: it says where the entry stands, not that it will stay.
         out.output_early(Output::Appended { context, term: self.term, index });
         self.follow_configuration(now, out);
@@ -174,11 +175,11 @@ impl Raft {
     pub(crate) fn follow_configuration(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let (peers, last) = (self.peers(), self.log.last().index);
         let Ok(leader) = self.leader_mut() else { return };
-        for peer in &peers {
-            leader.followers.entry(*peer).or_insert_with(|| Progress::new(last, now).into());
+        for peer in peers.iter() {
+            leader.followers.entry(peer).or_insert_with(|| Progress::new(last, now).into());
         }
         leader.followers.retain(|id, progress| {
-            let stays = peers.contains(id);
+            let stays = peers.contains(*id);
             if let Flow::Snapshot(transfer) = &progress.flow
                 && !stays
             {
@@ -200,7 +201,7 @@ impl Raft {
         }
         if self.configuration().is_joint() {
             let next = self.configuration().left();
-            self.append_own([Kind::Config(next)], out);
+            self.append_own([Kind::Config(Box::new(next))], out);
             self.follow_configuration(now, out);
             self.feed_all(now, out);
         } else if !self.configuration().votes(self.config.id) {

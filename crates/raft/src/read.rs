@@ -4,7 +4,7 @@ use crate::state::{Flow, Reader, Role};
 use crate::step::Handled;
 use crate::{Ignored, Message, Output, Raft};
 use alloc::vec::Vec;
-use protocol::{Effects, Instant, Mutant, NodeId};
+use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
 
 impl Raft {
     pub(crate) fn on_read(
@@ -101,7 +101,7 @@ impl Raft {
     /// Whom to ask for a read: as many followers as make a majority with this leader, those heard last first. If one of
     /// them does not answer, the read rides on the next heartbeat, which asks everybody. Half of the messages of a
     /// round confirm nothing otherwise. With leases a round is rare, and everybody's promise is welcome.
-    fn enough(&self) -> Vec<NodeId> {
+    fn enough(&self) -> NodeSet {
         let (me, in_force) = (self.config.id, self.configuration());
         let few = self.config.lease.is_none() && !in_force.is_joint() && in_force.votes(me);
         let Some(leader) = self.leads().filter(|_| few) else { return self.peers() };
@@ -109,7 +109,6 @@ impl Raft {
         let mut latest: Vec<_> = followers.map(|(id, progress)| (progress.heard, *id)).collect();
         latest.sort_unstable_by(|a, b| b.cmp(a));
         latest.truncate(protocol::quorum::majority(in_force.voters.len()) - 1);
-        latest.sort_unstable_by_key(|(_, id)| *id);
         latest.into_iter().map(|(_, id)| id).collect()
     }
 
@@ -119,7 +118,7 @@ impl Raft {
     }
 
     /// One round of heartbeats; reads that wait ride on it.
-    fn round(&mut self, now: Instant, asked: &[NodeId], out: &mut Effects<Raft>) {
+    fn round(&mut self, now: Instant, asked: &NodeSet, out: &mut Effects<Raft>) {
         let (commit, current) = (self.commit, self.commit_is_current());
         let Role::Leader(leader) = &mut self.role else { return };
         leader.reads.round += 1;
@@ -129,15 +128,15 @@ impl Raft {
             let reads = core::mem::take(&mut leader.reads.waiting);
             leader.reads.asked.push_back((round, commit, reads));
         }
-        for peer in asked {
-            let (term, commit) = (self.term, self.commit_for(*peer, commit));
+        for peer in asked.iter() {
+            let (term, commit) = (self.term, self.commit_for(peer, commit));
             let followers = &mut self.leader_mut().expect("just seen").followers;
-            let progress = followers.get_mut(peer).expect("a follower for each peer");
+            let progress = followers.get_mut(&peer).expect("a follower for each peer");
             // No further than the follower is known to match: what it holds beyond may not be the same.
             let commit = commit.min(progress.matched);
             progress.told = progress.told.max(commit);
             // Early: it says only that this replica led when it was sent, by a term that is durable.
-            out.send_early(*peer, Message::Heartbeat { term, commit, round });
+            out.send_early(peer, Message::Heartbeat { term, commit, round });
         }
         self.confirm_reads(now, out);
     }

@@ -2,6 +2,7 @@
 
 use crate::log::Log;
 use crate::{Config, Configuration, Entry, Mark, Raft, Record};
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use protocol::{Instant, NodeId, Position, Prng};
 
@@ -75,7 +76,7 @@ impl Raft {
     ) -> Raft {
         let mut kept = Kept::default();
         let founding = Configuration::of(config.voters.clone());
-        let mut mark = Mark { index: 0, term: 0, configuration: founding };
+        let mut mark = Mark { index: 0, term: 0, configuration: Box::new(founding) };
         let mut entries: VecDeque<Entry> = VecDeque::new();
         for (at, record) in records {
             match record {

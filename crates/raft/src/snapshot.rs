@@ -50,7 +50,7 @@ impl Raft {
         }
         // Nor before this log says who its members are: a replica that joined may not know it yet.
         let members = self.configuration_at(mark.index);
-        if mark.configuration != *members || !members.is_valid() {
+        if *mark.configuration != *members || !members.is_valid() {
             return Err(Ignored::Malformed);
         }
         self.log.compact(mark.clone());

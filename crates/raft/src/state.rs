@@ -51,6 +51,7 @@ pub struct Raft {
 
 /// What a replica is doing; each role owns the data only it needs.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "never moved; a box is one more place to go cold")]
 pub(crate) enum Role {
     /// Entered on every new term, and by a leader that no longer hears a majority. Waits for a leader.
     Follower {
@@ -384,7 +385,7 @@ impl Raft {
     }
 
     /// All members but itself: whom a leader feeds.
-    pub(crate) fn peers(&self) -> Vec<NodeId> {
+    pub(crate) fn peers(&self) -> NodeSet {
         self.configuration().members().iter().filter(|id| *id != self.config.id).collect()
     }
 

@@ -1,7 +1,7 @@
 //! Names of participants.
 
-use alloc::vec::Vec;
 use core::fmt;
+use smallvec::SmallVec;
 
 /// The address of one participant of a protocol: a node of the cluster, or a replica within its group.
 /// Ids are never reused.
@@ -22,12 +22,16 @@ impl fmt::Display for NodeId {
 
 /// A small set of ids, kept sorted; iteration is in ascending order.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct NodeSet(Vec<NodeId>);
+pub struct NodeSet(SmallVec<Ids>);
+
+/// Those of a usual group stand in place: each round of Raft makes several sets, and looks into those of a group that
+/// may have gone cold.
+type Ids = [NodeId; 3];
 
 impl NodeSet {
     /// The empty set.
     pub fn new() -> NodeSet {
-        NodeSet(Vec::new())
+        NodeSet::default()
     }
 
     /// Adds `id`; true if it was not there.
@@ -85,10 +89,19 @@ impl NodeSet {
 
 impl FromIterator<NodeId> for NodeSet {
     fn from_iter<I: IntoIterator<Item = NodeId>>(ids: I) -> NodeSet {
-        let mut ids: Vec<NodeId> = ids.into_iter().collect();
+        let mut ids: SmallVec<Ids> = ids.into_iter().collect();
         ids.sort_unstable();
         ids.dedup();
         NodeSet(ids)
+    }
+}
+
+impl IntoIterator for NodeSet {
+    type Item = NodeId;
+    type IntoIter = smallvec::IntoIter<Ids>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
     }
 }
 

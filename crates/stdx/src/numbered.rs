@@ -1,4 +1,4 @@
-//! A map for what is numbered as it comes, and mostly goes in that order: connections, requests, reads.
+//! A map for what is numbered as it comes, and mostly goes in that order: connections, requests, reads, groups.
 
 use alloc::collections::VecDeque;
 use core::fmt;
@@ -81,6 +81,18 @@ impl<K: Copy + Ord + Into<u64>, V> Numbered<K, V> {
         self.keys.drain(..at);
         self.len -= self.values.drain(..at).flatten().count();
         self.close_gaps();
+    }
+
+    /// All, from `key` on and then from the lowest: for those who take turns.
+    pub fn around(&self, key: K) -> impl Iterator<Item = (&K, &V)> {
+        let (Ok(at) | Err(at)) = self.place(key);
+        let places = (at..self.keys.len()).chain(0..at);
+        places.filter_map(|at| Some((&self.keys[at], self.values[at].as_ref()?)))
+    }
+
+    /// The highest key.
+    pub fn last(&self) -> Option<K> {
+        self.keys.back().copied()
     }
 
     /// Memory follows the number of values, however long the oldest stays.

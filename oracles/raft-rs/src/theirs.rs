@@ -197,7 +197,7 @@ impl Theirs {
     /// in the log. So the latest one in their log is handed to their quorums.
     fn follow_members(&mut self) {
         let latest = self.log().into_iter().rev().find_map(|entry| match entry.kind {
-            Kind::Config(members) => Some((entry.index, members)),
+            Kind::Config(members) => Some((entry.index, *members)),
             Kind::Noop | Kind::Command(_) => None,
         });
         let (since, members) = latest.unwrap_or_else(|| (0, self.founders.clone()));

@@ -27,7 +27,7 @@ impl Node {
         let name = text(args.get(2));
         let change = Change::Drop { name: name.clone() };
         self.wait(now, id, What::Drop { name }, vec![args]);
-        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
+        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
     }
@@ -93,7 +93,7 @@ impl Node {
             return Ok(());
         }
         self.wait(now, id, What::Relay { write: true }, vec![args]);
-        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
+        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
     }

@@ -183,7 +183,7 @@ impl Node {
             let (backup, chunks) = (number(args, 4)?, number(args, 5)?);
             (group, true, Operation::Load(Load::Whole { backup, chunks }))
         } else if args.is(2, "open") && args.len() == 4 {
-            (CATALOG_GROUP, true, Operation::Catalog(Change::Open { name }))
+            (CATALOG_GROUP, true, Operation::Catalog(Box::new(Change::Open { name })))
         } else {
             return Err(Reply::err(USAGE));
         };

@@ -162,7 +162,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         self.wait(now, id, What::Change { reply }, vec![args]);
-        let operation = Operation::Catalog(change);
+        let operation = Operation::Catalog(Box::new(change));
         self.send_parts(now, id, true, vec![(CATALOG_GROUP, Vec::new(), operation)], out);
     }
 }

@@ -181,7 +181,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         self.wait(now, id, What::Announce { name, implicit }, commands);
-        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
+        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
     }
 
@@ -381,7 +381,7 @@ impl Node {
             }
             (None, Step::Close) => {
                 let change = Change::Dropped { name: name.into(), epoch };
-                (CATALOG_GROUP, true, Operation::Catalog(change))
+                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
             }
             (Some((group, _)), Step::Fence) => {
                 (*group, true, Operation::Fence { name: name.into(), epoch })
@@ -400,7 +400,7 @@ impl Node {
                     _ => Change::Activate { name: name.into(), epoch },
                 };
                 declaration.step = Step::Decide;
-                (CATALOG_GROUP, true, Operation::Catalog(change))
+                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
             }
         };
         let owner = Owner::Declaration(name.into());

@@ -41,7 +41,7 @@ impl Node {
             }
             self.wait(now, id, What::Invite { disk }, vec![args]);
             let change = Change::Nodes(NodeChange::Invite { disk, address, zone, replaces });
-            let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
+            let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
             self.send_parts(now, id, true, parts, out);
             return Ok(());
         }
@@ -117,7 +117,8 @@ impl Node {
             return Ok(());
         }
         self.wait(now, id, What::Relay { write: true }, vec![args]);
-        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Change::Nodes(change)))];
+        let parts =
+            vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(Change::Nodes(change))))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
     }

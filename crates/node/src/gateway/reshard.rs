@@ -79,7 +79,7 @@ impl Node {
             return Ok(());
         }
         self.wait(now, id, What::Relay { write: true }, vec![args]);
-        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(change))];
+        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
     }

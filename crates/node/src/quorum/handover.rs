@@ -129,7 +129,8 @@ impl Node {
         }
         self.quorums.handing.insert(name.into(), it);
         if let Some(change) = change {
-            let request = (Owner::Handover(name.into()), true, Operation::Catalog(change));
+            let request =
+                (Owner::Handover(name.into()), true, Operation::Catalog(Box::new(change)));
             self.request(now, CATALOG_GROUP, request, out);
         }
     }

@@ -287,7 +287,7 @@ impl Node {
             if self.is_lost_before_it_begins(&info, out) {
                 continue;
             }
-            out.persist(Record::Created(info.clone()));
+            out.persist(Record::Created(Box::new(info.clone())));
             let keyspace = info.keyspace.name.clone();
             self.revive_quorum(now, info, Vec::new());
             self.quorums.unlisted.remove(&keyspace); // The catalog has just named it.

@@ -122,7 +122,7 @@ impl Node {
     ) {
         if !self.gateway.ops.values().any(|op| op.owner == Owner::Move(id)) {
             let change = Change::Moved { name, epoch, given_up: false };
-            let request = (Owner::Move(id), true, Operation::Catalog(change));
+            let request = (Owner::Move(id), true, Operation::Catalog(Box::new(change)));
             self.request(now, CATALOG_GROUP, request, out);
         }
     }

@@ -143,7 +143,7 @@ fn named(records: &[(Position, Record)]) -> (BTreeMap<GroupId, Found>, Moves) {
     for (at, record) in records {
         let (named, lost, since) = match record {
             Record::Base { replicas, lost, .. } => (replicas.as_slice(), lost.as_slice(), oldest),
-            Record::Created(info) => (core::slice::from_ref(info), &[][..], *at),
+            Record::Created(info) => (core::slice::from_ref(&**info), &[][..], *at),
             Record::Moves(newest) => {
                 found.retain(|id, found| !newest.is_gone(*id, found.info.replica));
                 moves = newest.clone();

@@ -60,14 +60,14 @@ fn operations() -> Vec<(&'static str, Operation)> {
         ("batch", Operation::Batch(vec![Item::Command(args("SET k v")), exec])),
         ("tick", Operation::Tick),
         ("fence", Operation::Fence { name: name(), epoch: 5 }),
-        ("create", Operation::Catalog(create)),
-        ("activate", Operation::Catalog(Change::Activate { name: name(), epoch: 5 })),
-        ("refuse", Operation::Catalog(Change::Refuse { name: name(), refusal })),
+        ("create", Operation::Catalog(Box::new(create))),
+        ("activate", Operation::Catalog(Box::new(Change::Activate { name: name(), epoch: 5 }))),
+        ("refuse", Operation::Catalog(Box::new(Change::Refuse { name: name(), refusal }))),
         ("count", Operation::CountPrefix { name: name(), cursor: 7 }),
         ("modified", Operation::Modified(vec![bytes("k")])),
         ("barrier", Operation::Barrier),
-        ("create pure", Operation::Catalog(pure())),
-        ("mix", Operation::Catalog(Change::Mix { name: name() })),
+        ("create pure", Operation::Catalog(Box::new(pure()))),
+        ("mix", Operation::Catalog(Box::new(Change::Mix { name: name() }))),
         ("batch full", Operation::BatchFull(vec![Item::Command(["get", "a"].iter().collect())])),
         ("batch with index", Operation::Batch(vec![Item::Index, Item::Command(args("GET k"))])),
         ("batch with caller", Operation::Batch(vec![Item::Caller(Some(Box::default()))])),
@@ -95,9 +95,9 @@ fn backups() -> Vec<(&'static str, Operation)> {
         bytes: bytes("keys"),
     };
     vec![
-        ("create sealed", Operation::Catalog(sealed)),
-        ("open", Operation::Catalog(Change::Open { name: name() })),
-        ("raise", Operation::Catalog(Change::Raise { level: 1 })),
+        ("create sealed", Operation::Catalog(Box::new(sealed))),
+        ("open", Operation::Catalog(Box::new(Change::Open { name: name() }))),
+        ("raise", Operation::Catalog(Box::new(Change::Raise { level: 1 }))),
         ("load chunk", Operation::Load(chunk)),
         ("load whole", Operation::Load(Load::Whole { backup: 5, chunks: 1 })),
         ("loaded", Operation::Loaded),
@@ -115,17 +115,17 @@ fn moves() -> Vec<(&'static str, Operation)> {
     let nodes = vec![NodeId(2), NodeId(3)];
     let moved = Change::Moved { name: name(), epoch: 5, given_up: false };
     vec![
-        ("move", Operation::Catalog(Change::Move { name: name(), nodes })),
-        ("recall", Operation::Catalog(Change::Recall { name: name() })),
-        ("moved", Operation::Catalog(moved)),
+        ("move", Operation::Catalog(Box::new(Change::Move { name: name(), nodes }))),
+        ("recall", Operation::Catalog(Box::new(Change::Recall { name: name() }))),
+        ("moved", Operation::Catalog(Box::new(moved))),
         ("settle", Operation::Settle { epoch: 5 }),
-        ("drop", Operation::Catalog(Change::Drop { name: name() })),
-        ("dropped", Operation::Catalog(Change::Dropped { name: name(), epoch: 5 })),
-        ("alter", Operation::Catalog(Change::Alter { name: name(), contract: parted() })),
-        ("users", Operation::Catalog(Change::Users { users: users() })),
-        ("selectors", Operation::Catalog(Change::Users { users: selectors() })),
-        ("settings", Operation::Catalog(settings())),
-        ("libraries", Operation::Catalog(libraries())),
+        ("drop", Operation::Catalog(Box::new(Change::Drop { name: name() }))),
+        ("dropped", Operation::Catalog(Box::new(Change::Dropped { name: name(), epoch: 5 }))),
+        ("alter", Operation::Catalog(Box::new(Change::Alter { name: name(), contract: parted() }))),
+        ("users", Operation::Catalog(Box::new(Change::Users { users: users() }))),
+        ("selectors", Operation::Catalog(Box::new(Change::Users { users: selectors() }))),
+        ("settings", Operation::Catalog(Box::new(settings()))),
+        ("libraries", Operation::Catalog(Box::new(libraries()))),
     ]
 }
 
@@ -162,7 +162,7 @@ fn selectors() -> Vec<(String, Option<crate::User>)> {
 
 /// What is said while keys change hands.
 fn cuts() -> Vec<(&'static str, Operation)> {
-    let cut = |cut| Operation::Catalog(Change::Cut { name: "default".into(), cut });
+    let cut = |cut| Operation::Catalog(Box::new(Change::Cut { name: "default".into(), cut }));
     let range = || Slice::Range { from: b"m".to_vec(), to: Some(b"t".to_vec()) };
     let keyspace = || String::from("account");
     let (epoch, time) = (5, WallClock(300));
@@ -171,9 +171,9 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ("merge", cut(Cut::Merge { at: "m".into() })),
         ("place", cut(Cut::Place { name: "alice".into(), partition: 2 })),
         ("cancel", cut(Cut::Cancel)),
-        ("resharded", Operation::Catalog(Change::Resharded { name: keyspace(), epoch })),
+        ("resharded", Operation::Catalog(Box::new(Change::Resharded { name: keyspace(), epoch }))),
         ("give", Operation::Give { keyspace: keyspace(), slice: range(), at: 7, bytes: 9 }),
-        ("copy anew", Operation::Catalog(Change::CopyAnew { name: keyspace(), epoch })),
+        ("copy anew", Operation::Catalog(Box::new(Change::CopyAnew { name: keyspace(), epoch }))),
         (
             "follow",
             Operation::Follow { keyspace: keyspace(), slice: range(), at: 7, bytes: 9, copy: 5 },
@@ -198,11 +198,11 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ("tally", Operation::Tally { keyspace: keyspace(), beside: range(), at: 7 }),
         (
             "alter without",
-            Operation::Catalog(Change::AlterWithout {
+            Operation::Catalog(Box::new(Change::AlterWithout {
                 name: keyspace(),
                 contract: parted(),
                 silent: vec![NodeId(2)],
-            }),
+            })),
         ),
     ]
 }
@@ -247,7 +247,7 @@ fn nodes() -> Vec<(&'static str, Operation)> {
         ("weigh", NodeChange::Weigh { node: NodeId(4), weight: 2 }),
         ("balance", NodeChange::Balance { wanted: true }),
     ];
-    all.map(|(name, change)| (name, Operation::Catalog(Change::Nodes(change)))).into()
+    all.map(|(name, change)| (name, Operation::Catalog(Box::new(Change::Nodes(change))))).into()
 }
 
 fn contents() -> Vec<(&'static str, Content)> {
@@ -333,7 +333,7 @@ fn records() -> Vec<(&'static str, Record)> {
         ("dismissed", Record::Dismissed),
         ("moves", Record::Moves(moves)),
         ("base", base),
-        ("created", Record::Created(replica)),
+        ("created", Record::Created(Box::new(replica))),
         ("peer", Record::Peer(identity)),
         ("raft", Record::Raft { group: 1, record: raft }),
         ("noted", Record::Noted { level: 1, vouched: vec![(NodeId(2), Position(300))] }),
@@ -380,16 +380,16 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         ("catalog", after(catalog(), Operation::Tick)),
         ("keyspace", after(keyspace(), fence)),
-        ("sealing", after(catalog(), Operation::Catalog(sealed))),
-        ("pure", after(catalog(), Operation::Catalog(pure()))),
+        ("sealing", after(catalog(), Operation::Catalog(Box::new(sealed)))),
+        ("pure", after(catalog(), Operation::Catalog(Box::new(pure())))),
         ("restored", after(keyspace(), Operation::Load(load))),
-        ("levelled", after(catalog(), Operation::Catalog(Change::Raise { level: 1 }))),
-        ("moving", after(catalog(), Operation::Catalog(to_one))),
+        ("levelled", after(catalog(), Operation::Catalog(Box::new(Change::Raise { level: 1 })))),
+        ("moving", after(catalog(), Operation::Catalog(Box::new(to_one)))),
         ("moved", after(keyspace(), Operation::Settle { epoch: 5 })),
         ("registered", after(catalog(), nodes().swap_remove(1).1)),
-        ("parted", after(catalog(), Operation::Catalog(several))),
+        ("parted", after(catalog(), Operation::Catalog(Box::new(several)))),
         ("resharding", after(catalog(), cuts().swap_remove(0).1)),
-        ("shared", after(catalog(), Operation::Catalog(settings()))),
+        ("shared", after(catalog(), Operation::Catalog(Box::new(settings())))),
         ("awaited", after(keyspace(), waits().swap_remove(0).1)),
         ("imported", after(Machine::catalog(imported, Planted::NONE), Operation::Tick)),
     ]

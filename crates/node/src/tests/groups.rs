@@ -97,3 +97,25 @@ fn on_crowded_nodes_a_write_costs_two_rounds_and_a_lost_leader_is_still_missed()
     (0..200).for_each(|i| cluster.run(1, &format!("GET k{i}:a")));
     assert_eq!(cluster.heard[1], "$1\r\n5\r\n".repeat(200));
 }
+
+#[test]
+fn a_keyspace_is_declared_at_any_node_without_waiting_for_a_heartbeat() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["KEYSPACE CREATE first"]);
+    let took = [0, 1, 2].map(|n| {
+        trio.turns(100);
+        let before = trio.now;
+        assert_eq!(trio.run(n, 1, &[&format!("KEYSPACE CREATE k{n}")]), "+OK");
+        (trio.now - before) / 1_000_000
+    });
+    // A message takes a millisecond: one to the catalog's leader, and one back.
+    let quickest = took.iter().min().unwrap();
+    assert!(took.iter().all(|took| *took <= quickest + 2), "{took:?} ms");
+}
+
+/// Each write is moved a dozen times on each node in one of these. A variant that is large and rare belongs in a box.
+#[test]
+fn what_each_write_is_moved_in_stays_small() {
+    let sizes = [size_of::<raft::Entry>(), size_of::<raft::Message>(), size_of::<Packet>()];
+    assert!(sizes[0] <= 40 && sizes[1] <= 72 && sizes[2] <= 200, "{sizes:?} bytes");
+}

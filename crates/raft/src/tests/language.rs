@@ -4,6 +4,7 @@ use crate::state::{Flow, Role};
 use crate::{
     Config, Configuration, Drift, Entry, Kind, LogId, Mark, Message, Output, Raft, Record, Request,
 };
+use alloc::boxed::Box;
 use protocol::{NodeId, NodeSet, Planted};
 use sim::script::Language;
 use std::format;
@@ -73,7 +74,7 @@ fn mark(nodes: &NodeSet, word: &str, of: &[&str]) -> Result<Mark, String> {
         ["of", words @ ..] => members(words)?,
         _ => return Err(format!("`{}` after a mark", of.join(" "))),
     };
-    Ok(Mark { term: number(term)?, index: number(index)?, configuration })
+    Ok(Mark { term: number(term)?, index: number(index)?, configuration: Box::new(configuration) })
 }
 
 fn shown(mark: &Mark) -> String {

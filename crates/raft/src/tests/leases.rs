@@ -5,6 +5,7 @@
 
 use super::world::another;
 use crate::{Config, Drift, Entry, Kind, Mark, Message, Output, Raft, Request};
+use alloc::boxed::Box;
 use protocol::{Mutant, NodeId, NodeSet, Planted, Prng, Protocol};
 use sim::script::{Event, World};
 use std::collections::{BTreeMap, BTreeSet};
@@ -299,7 +300,8 @@ impl Trial {
         let index = core.commit_index();
         if index > core.mark().index && self.prng.chance(1, 20) {
             let term = core.term_at(index).expect("after the mark");
-            let mark = Mark { index, term, configuration: core.configuration_at(index).clone() };
+            let mark =
+                Mark { index, term, configuration: Box::new(core.configuration_at(index).clone()) };
             self.world.request(node, Request::Compact { mark });
         } else if core.is_leading() && self.faults {
             let (quiet, asks) = core.rest.facts();

@@ -2,6 +2,7 @@
 
 use super::golden::{self, line};
 use crate::{Configuration, Entry, Kind, LogId, Mark, Message, Record};
+use alloc::boxed::Box;
 use protocol::NodeId;
 use std::string::String;
 use std::vec;
@@ -10,7 +11,7 @@ use std::vec::Vec;
 fn samples() -> (Vec<Message>, Vec<Record>) {
     let last = LogId { term: 3, index: 300 };
     let configuration = Configuration::of((1..=3).map(NodeId).collect());
-    let mark = Mark { index: 200, term: 2, configuration };
+    let mark = Mark { index: 200, term: 2, configuration: Box::new(configuration) };
     let entries = vec![
         Entry { index: 301, term: 3, kind: Kind::Noop },
         Entry { index: 302, term: 3, kind: Kind::Command(b"abc".as_slice().into()) },
@@ -48,10 +49,10 @@ fn newer() -> (Vec<Message>, Vec<Record>) {
     let ids = |from, to| (from..=to).map(NodeId).collect();
     let configuration =
         Configuration { voters: ids(2, 4), outgoing: ids(1, 3), learners: ids(5, 5) };
-    let mark = Mark { index: 200, term: 2, configuration: configuration.clone() };
+    let mark = Mark { index: 200, term: 2, configuration: Box::new(configuration.clone()) };
     let ticket = 1 << 40;
     let bytes = b"xyz".as_slice().into();
-    let entries = vec![Entry { index: 303, term: 3, kind: Kind::Config(configuration) }];
+    let entries = vec![Entry { index: 303, term: 3, kind: Kind::Config(Box::new(configuration)) }];
     let messages = vec![
         Message::Vote { term, last, transfer: true },
         Message::HeartbeatAck { term, round: 7, priority: 2 },

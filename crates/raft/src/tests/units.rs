@@ -5,6 +5,7 @@ use crate::{
     Config, Configuration, Entry, Ignored, Kind, LogId, Mark, Message, Output, Raft, Record,
     Refusal, Request,
 };
+use alloc::boxed::Box;
 use protocol::{Effects, Input, Instant, NodeId, NodeSet, Now, Position, Prng, Protocol};
 use std::time::Duration;
 use std::vec::Vec;
@@ -123,7 +124,7 @@ fn a_recovered_core_is_the_one_that_crashed() {
     for context in 0..10 {
         bench.propose(context);
     }
-    let mark = Mark { index: 6, term: 1, configuration: members(1) };
+    let mark = Mark { index: 6, term: 1, configuration: Box::new(members(1)) };
     bench.step(at(1000), Input::Request(Request::Compact { mark: mark.clone() }));
     assert!(bench.log.len() < 9, "records before the mark are released: {:?}", bench.log);
     assert_eq!(Some(bench.log[0].0), bench.core.oldest_record());
@@ -238,7 +239,7 @@ fn a_snapshot_keeps_a_suffix_that_both_logs_hold() {
     let entries = vec![entry(1, 1), entry(1, 2), entry(1, 3)];
     let prev = LogId::default();
     bench.hear(PEER, Message::Append { term: 1, prev, entries, commit: 0 });
-    let mark = |term| Mark { index: 2, term, configuration: members(3) };
+    let mark = |term| Mark { index: 2, term, configuration: Box::new(members(3)) };
     let mut other = Bench::from(3, bench.log.clone());
     bench.step(at(0), Input::Request(Request::Installed { mark: mark(1) }));
     assert_eq!((bench.core.last_index(), bench.core.commit_index()), (3, 2));
@@ -268,7 +269,7 @@ fn a_follower_commits_no_further_than_it_is_known_to_match() {
 #[test]
 fn a_chunk_out_of_order_starts_the_transfer_over() {
     let mut bench = Bench::new(3);
-    let mark = Mark { index: 9, term: 1, configuration: members(3) };
+    let mark = Mark { index: 9, term: 1, configuration: Box::new(members(3)) };
     for seq in [0, 2] {
         let bytes = b"z".as_slice().into();
         let mark = mark.clone();
@@ -288,7 +289,7 @@ fn a_snapshot_that_came_too_late_is_followed_by_another() {
         bench.propose(context);
     }
     bench.hear(PEER, Message::AppendAck { term: 1, matched: 3 });
-    let mark = |index| Mark { index, term: 1, configuration: members(2) };
+    let mark = |index| Mark { index, term: 1, configuration: Box::new(members(2)) };
     bench.step(at(1000), Input::Request(Request::Compact { mark: mark(2) }));
     // As if the follower had been found to need the snapshot up to 2.
     let progress = bench.core.leader_mut().expect("it leads").followers.get_mut(&PEER);
@@ -327,12 +328,16 @@ fn nothing_a_peer_says_panics() {
                 learners: [NodeId(n() % 6)].into_iter().collect(),
             };
             let configuration = if n() % 2 == 0 { members(3) } else { some.clone() };
-            let mark = Mark { index: n(), term: n(), configuration };
+            let mark = Mark { index: n(), term: n(), configuration: Box::new(configuration) };
             let entries = (0..n() % 3)
                 .map(|i| Entry {
                     index: prev.index.wrapping_add(i + 1),
                     term: n() % 4,
-                    kind: if n() % 3 == 0 { Kind::Config(some.clone()) } else { Kind::Noop },
+                    kind: if n() % 3 == 0 {
+                        Kind::Config(Box::new(some.clone()))
+                    } else {
+                        Kind::Noop
+                    },
                 })
                 .collect();
             let bytes: stdx::Bytes = b"z".as_slice().into();
@@ -482,10 +487,13 @@ fn a_replica_that_joins_neither_stands_nor_compacts_before_it_knows_the_members(
     assert_eq!((bench.core.term(), bench.sent.len()), (0, 0));
     let prev = LogId::default();
     bench.hear(PEER, Message::Append { term: 1, prev, entries: vec![entry(1, 1)], commit: 1 });
-    let mark = Mark { index: 1, term: 1, configuration: Configuration::default() };
+    let mark = Mark { index: 1, term: 1, configuration: Box::new(Configuration::default()) };
     let compacted = bench.step(at(0), Input::Request(Request::Compact { mark }));
     assert_eq!(compacted, Some(Ignored::Malformed));
-    let kind = Kind::Config(Configuration { learners: [ME].into_iter().collect(), ..members(0) });
+    let kind = Kind::Config(Box::new(Configuration {
+        learners: [ME].into_iter().collect(),
+        ..members(0)
+    }));
     let absurd = vec![Entry { kind, ..entry(1, 2) }];
     let prev = LogId { term: 1, index: 1 };
     let heard = bench.hear(PEER, Message::Append { term: 1, prev, entries: absurd, commit: 1 });
@@ -524,7 +532,7 @@ fn a_snapshot_ends_an_attempt_to_stand() {
     for candidate in [false, true] {
         let mut bench = Bench::new(3);
         let configuration = Configuration::of([NodeId(2), NodeId(3)].into_iter().collect());
-        let mark = Mark { index: 5, term: 1, configuration };
+        let mark = Mark { index: 5, term: 1, configuration: Box::new(configuration) };
         let (mark, bytes) = (mark, b"s".as_slice().into());
         let chunk =
             Message::Chunk { term: 1, transfer: 1, mark: mark.clone(), seq: 0, bytes, last: true };
@@ -609,10 +617,10 @@ fn a_removed_member_does_not_wake_a_quiet_leader() {
 #[test]
 fn a_quiet_learner_keeps_its_leader() {
     let mut bench = Bench::new(0);
-    let kind = Kind::Config(Configuration {
+    let kind = Kind::Config(Box::new(Configuration {
         learners: [ME].into_iter().collect(),
         ..Configuration::of([PEER].into_iter().collect())
-    });
+    }));
     let entries = vec![Entry { kind, ..entry(1, 1) }];
     let prev = LogId::default();
     bench.hear(PEER, Message::Append { term: 1, prev, entries, commit: 1 });

@@ -2,6 +2,7 @@
 //! promises is checked after every event.
 
 use crate::{Config, Configuration, Inflight, Kind, Mark, Message, Output, Raft, Request};
+use alloc::boxed::Box;
 use protocol::{Mutant, NodeId, NodeSet, Planted, Prng};
 use sim::script::{Event, World};
 use std::collections::BTreeMap;
@@ -341,7 +342,7 @@ impl Trial {
             Kind::Config(members) => Some(members.clone()),
             Kind::Noop | Kind::Command(_) => None,
         });
-        brought.unwrap_or_else(|| Configuration::of(self.founders.clone()))
+        brought.map_or_else(|| Configuration::of(self.founders.clone()), |it| *it)
     }
 
     /// Whoever is told to stand holds all that its leader has.
@@ -374,7 +375,7 @@ impl Trial {
     fn mark(&self, index: u64) -> Mark {
         let at = usize::try_from(index).expect("small") - 1;
         let configuration = self.members_at(index);
-        Mark { index, term: self.chain[at].term, configuration }
+        Mark { index, term: self.chain[at].term, configuration: Box::new(configuration) }
     }
 
     fn compact(&mut self, node: NodeId) {

@@ -25,6 +25,8 @@ fn it_answers_as_a_tree_does() {
             assert_eq!(ours.get(&old), tree.get(&old), "seed {seed}");
             assert_eq!(ours.len(), tree.len(), "seed {seed}");
             assert!(ours.iter().eq(&tree), "seed {seed}");
+            assert!(ours.around(old).eq(tree.range(old..).chain(tree.range(..old))), "seed {seed}");
+            assert_eq!(ours.last().as_ref(), tree.keys().last(), "seed {seed}");
         }
     }
 }
