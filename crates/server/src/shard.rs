@@ -366,7 +366,7 @@ impl<P: Served> Turns<P> {
             }
         }
         // Peers first: they work on the next round while the replies to the last one are written, a system call each.
-        // Who gets much is catching up, and no commit waits for it.
+        // A commit must not wait behind the batch or the snapshot of a follower that catches up.
         self.spoken.sort_by_key(|peer| peer.waiting());
         for peer in self.spoken.drain(..) {
             peer.flush();

@@ -2,7 +2,7 @@
 
 use super::{Trio, config};
 use crate::contract::Reads;
-use crate::{Config, ConnId, Request};
+use crate::{CATALOG_GROUP, Config, ConnId, Content, Request};
 use stdx::{Mutant, NodeId, Planted};
 
 #[test]
@@ -56,7 +56,7 @@ fn read_after_a_drop(planted: Planted) -> String {
     let mut trio = Trio::with(256 << 10, move |n| Config { planted, ..config(n) });
     assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE a", "SET a:1 x"]), "+OK +OK");
     let leads = |n: &usize| {
-        let catalog = trio.nodes[*n].0.core().group(crate::CATALOG_GROUP);
+        let catalog = trio.nodes[*n].0.core().group(CATALOG_GROUP);
         catalog.is_some_and(|group| group.raft.is_leading())
     };
     let leader = (0..3).find(leads).expect("somebody leads");
@@ -75,6 +75,10 @@ fn read_after_a_drop(planted: Planted) -> String {
     trio.ask(leader, Request::Commands { conn: ConnId(1), commands });
     while applied(&trio) == before {
         trio.turn();
+        trio.mail.retain(|(_, to, packet)| {
+            let tells = matches!(packet.content, Content::Raft { group: CATALOG_GROUP, .. });
+            !tells || to.0 != holder as u64 + 1
+        });
     }
     trio.turns(1); // The answer arrives.
     trio.cut = Some(NodeId(holder as u64 + 1));

@@ -2,12 +2,12 @@
 
 use super::{Trio, config};
 use crate::{Body, CATALOG_GROUP, Config, Item, Machine, Operation, Proposal};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use stdx::{Mutant, Planted, WallClock};
 use wire::resp::Reply;
 
 impl Trio {
-    /// Waits until no keys are being handed over, and all nodes know.
+    /// Waits until no keys are being handed over, all nodes know, and followers have applied what that took.
     pub(super) fn resharded(&mut self) {
         for _ in 0..20_000 {
             self.turn();
@@ -16,11 +16,17 @@ impl Trio {
             let rests = |machine: &Machine| {
                 machine.as_catalog().is_some_and(|catalog| catalog.reshards().next().is_none())
             };
-            if catalogs.all(rests) {
+            if catalogs.all(rests) && self.replicas_are_level() {
                 return;
             }
         }
         panic!("still on its way: {}", self.run(0, 1, &["KEYSPACE SHOW orders"]));
+    }
+
+    fn replicas_are_level(&self) -> bool {
+        let all = || self.nodes.iter().flat_map(|(host, _)| host.core().groups());
+        let applied: BTreeMap<_, _> = all().map(|(id, it)| (id, it.machine.applied())).collect();
+        all().all(|(id, it)| applied[&id] == it.machine.applied())
     }
 
     /// A keyspace in one range, with so many keys.

@@ -34,6 +34,7 @@ fn a_client_hears_of_writes_through_other_nodes() {
         assert!(trio.given(0, 1).ends_with(A), "{reads:?}");
     }
     assert_eq!(trio.run(0, 1, &["SET a 4 PX 50"]), "+OK");
+    trio.turns(20); // A follower applies it later, and would tell who has read the key meanwhile.
     assert_eq!(trio.run(0, 1, &["GET a"]), "$1 4");
     trio.replies.clear();
     trio.turns(200);
