@@ -54,8 +54,18 @@ impl Raft {
         out.output_early(Output::Committed { entries });
     }
 
+    /// The leader names an index and no entry. It goes by what this replica has acknowledged, but a disk that was put
+    /// back from a copy may hold there what was truncated since. A log that ends in the leader's term is a part of the
+    /// leader's (Log Matching); any other hears of the commit by the AppendEntries that it still lacks.
+    pub(crate) fn commit_as_told(&mut self, index: u64, out: &mut Effects<Raft>) {
+        if self.log.last().term == self.term || self.config.planted.is(Mutant::TrustBareCommit) {
+            self.commit_to(index, out);
+        }
+    }
+
     /// Has a follower told that has nothing on its way and nothing to come, by a heartbeat that is sooner due for it;
-    /// for others the next AppendEntries says it. A message for each commit would cost as much as the entry.
+    /// for others the next AppendEntries says it. A message for each commit would cost as much as the entry: only
+    /// who cannot wait at all gets one.
     pub(crate) fn tell_commit_soon(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
         let (last, within) = (self.log.last().index, self.config.tell_within);
         let commit = self.commit_for(peer, self.commit);
@@ -96,8 +106,7 @@ impl Raft {
         if commit <= self.commit {
             return Err(Ignored::Duplicate);
         }
-        // No further than this log is known to match the leader's, so that the entries here are the same.
-        self.commit_to(commit, out);
+        self.commit_as_told(commit, out);
         Ok(())
     }
 }

@@ -268,8 +268,7 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) -> Handled {
         self.follow(now, from)?;
-        // Known to match the leader's log up to there, as for a heartbeat.
-        self.commit_to(index, out);
+        self.commit_as_told(index, out);
         if index < self.log.last().index {
             return Err(Ignored::StaleReply); // Said before the leader's last entries.
         }

@@ -168,7 +168,7 @@ impl Raft {
         out: &mut Effects<Raft>,
     ) -> Handled {
         self.follow(now, from)?;
-        self.commit_to(commit, out);
+        self.commit_as_told(commit, out);
         self.ask_again(now, from, out);
         // Not early: it says that this replica is in the leader's term, which must be durable.
         let (term, priority) = (self.term, self.priority(now));

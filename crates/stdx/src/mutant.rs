@@ -99,6 +99,8 @@ pub enum Mutant {
     SameLife,
     /// node: a peer whose log ends before what it once vouched for is heard like any other.
     HearRestored,
+    /// raft: a follower commits by an index alone whatever its log holds there.
+    TrustBareCommit,
     /// node: the feature level is raised as soon as the catalog's leader speaks it.
     RaiseEarly,
     /// node: a start does not read the last record of its log.

@@ -116,7 +116,8 @@ impl Theirs {
                 MessageType::MsgAppendResponse
             }
             Message::Heartbeat { commit, .. } | Message::Commit { commit, .. } => {
-                to.commit = *commit;
+                // DIFFERENCE: they commit by an index alone; ours only if its log ends in the leader's term.
+                to.commit = if self.raft.raft_log.last_term() == to.term { *commit } else { 0 };
                 MessageType::MsgHeartbeat
             }
             // DIFFERENCE: who stands already ignores it, ours stands anew. So it says only that the leader lives; that the

@@ -10,6 +10,7 @@ use protocol::{Effects, Input, Instant, NodeId, NodeSet, Now, Position, Prng, Pr
 use std::time::Duration;
 use std::vec::Vec;
 use std::{panic, vec};
+use stdx::{Mutant, Planted};
 
 const ME: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
@@ -264,6 +265,32 @@ fn a_follower_commits_no_further_than_it_is_known_to_match() {
     bench.hear(PEER, append(1, 3, 0));
     bench.hear(NodeId(3), append(2, 1, 3));
     assert_eq!((bench.core.commit_index(), bench.core.last_index()), (1, 3));
+}
+
+/// The swarm's seed 363: the leader speaks to the log that was acknowledged, and a copy from before it listens.
+#[test]
+fn a_disk_that_was_put_back_commits_nothing_that_was_truncated_since() {
+    let (mut bench, leader) = (Bench::new(3), NodeId(3));
+    let (prev, entries) = (LogId::default(), vec![entry(1, 1), entry(1, 2)]);
+    bench.hear(PEER, Message::Append { term: 1, prev, entries, commit: 0 });
+    let copy = bench.log.clone();
+    let (prev, entries) = (LogId { term: 1, index: 1 }, vec![entry(2, 2)]);
+    bench.hear(leader, Message::Append { term: 2, prev, entries, commit: 0 });
+    for told in [
+        Message::Heartbeat { term: 2, commit: 2, round: 1 },
+        Message::Commit { term: 2, commit: 2 },
+        Message::Quiet { term: 2, index: 2 },
+    ] {
+        let commits = |log: &Vec<_>, planted| {
+            let mut bench = Bench::from(3, log.clone());
+            bench.core.config.planted = planted;
+            bench.hear(leader, told.clone());
+            bench.core.commit_index()
+        };
+        assert_eq!(commits(&bench.log, Planted::NONE), 2, "{told:?}");
+        assert_eq!(commits(&copy, Planted::NONE), 0, "{told:?}");
+        assert_eq!(commits(&copy, Planted::one(Mutant::TrustBareCommit)), 2, "{told:?}");
+    }
 }
 
 #[test]
@@ -736,6 +763,6 @@ fn a_commit_waits_for_a_stalled_follower_no_longer_than_others_are_spared() {
         bench.step(at(1004), Input::Deadline);
         is_due && matches!(bench.sent[1..], [(NodeId(3), Message::Append { .. })])
     };
-    assert!(is_sent(protocol::Planted::NONE));
-    assert!(!is_sent(protocol::Planted::one(protocol::Mutant::SpareForEver)));
+    assert!(is_sent(Planted::NONE));
+    assert!(!is_sent(Planted::one(Mutant::SpareForEver)));
 }
