@@ -8,8 +8,6 @@ use wire::resp::Reply;
 const BATCH_REPLIES: usize = 4 << 20;
 /// One reply may have this many bytes more than the longest value: it fits a frame between nodes.
 const LONGEST_REPLY: usize = 32 << 20;
-/// What any reply weighs beside its content.
-const FIXED: usize = 8;
 
 /// The replies of one batch. It ends early, on every replica at the same command, once they are long: the
 /// gateway sends the rest again, so that no answer outgrows a frame between nodes or a client's buffer.
@@ -57,17 +55,8 @@ pub(super) fn memorable(outcome: &Outcome) -> Outcome {
 }
 
 /// About how many bytes a reply takes.
-#[inline]
 pub(crate) fn weight(reply: &Reply) -> usize {
-    match reply {
-        Reply::Bulk(bytes) => FIXED + bytes.len(),
-        Reply::Simple(text) => FIXED + text.len(),
-        other => weight_of_any(other),
-    }
-}
-
-/// Apart, since what calls itself is not inlined.
-fn weight_of_any(reply: &Reply) -> usize {
+    const FIXED: usize = 8;
     FIXED
         + match reply {
             Reply::Bulk(bytes) => bytes.len(),

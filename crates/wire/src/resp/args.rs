@@ -29,7 +29,7 @@ struct Places {
 }
 
 impl Places {
-    /// The `len` that `next` gives. Each has its own line, so that they stay in registers: stored one by one and
+    /// The `len` that `next` gives. Written out, not in a loop, so that they stay in registers: stored singly and
     /// moved together, they would make the processor wait for its own stores.
     #[inline]
     fn of<E>(len: u32, mut next: impl FnMut() -> Result<(u32, u32), E>) -> Result<Places, E> {
