@@ -101,26 +101,42 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
             ));
         }
     }
+    let mut source = Source { client, keyspace, before: &before };
+    source.is_as_before(dir)?;
     match &before.names[..] {
-        [only] => take(client, only, dir)?,
+        [only] => take(&mut source, only, dir),
         names if apart => {
-            folders(names, dir).try_for_each(|(name, dir)| take(client, name, &dir))?;
+            folders(names, dir).try_for_each(|(name, dir)| take(&mut source, name, &dir))?;
             let older = dir.join(moment::NAME);
             if older.exists() {
                 std::fs::remove_file(&older).map_err(|e| format!("{}: {e}", older.display()))?;
             }
+            Ok(())
         }
-        names => together(client, names, dir)?,
+        names => together(&mut source, names, dir),
     }
-    if before.between || partitions(client, keyspace)? != before {
-        // Keys that changed hands meanwhile may be in two of the parts, or in none.
-        return Err(format!(
-            "{}: partitions of keyspace {keyspace} were split or merged meanwhile, so this is no backup: delete it and \
-             run again",
-            dir.display()
-        ));
+}
+
+/// A keyspace that is being backed up, and how it was cut when that began.
+struct Source<'a> {
+    client: &'a mut Client,
+    keyspace: &'a str,
+    before: &'a Partitions,
+}
+
+impl Source<'_> {
+    /// Asked before a manifest names what was read: keys that changed hands meanwhile may be in two parts, or in none.
+    fn is_as_before(&mut self, dir: &Path) -> Result<(), Failure> {
+        if !self.before.between && partitions(self.client, self.keyspace)? == *self.before {
+            return Ok(());
+        }
+        Err(format!(
+            "{}: partitions of keyspace {} were split or merged meanwhile: earlier runs stand, this one takes another \
+             folder",
+            dir.display(),
+            self.keyspace
+        ))
     }
-    Ok(())
 }
 
 fn folders<'a>(names: &'a [String], dir: &Path) -> impl Iterator<Item = (&'a String, PathBuf)> {
@@ -129,7 +145,7 @@ fn folders<'a>(names: &'a [String], dir: &Path) -> impl Iterator<Item = (&'a Str
 
 /// Takes each partition, and then adds its log up to a moment that is common to all. One whose log does not reach
 /// back is taken anew, beyond that moment: then another is found.
-fn together(client: &mut Client, names: &[String], dir: &Path) -> Result<(), Failure> {
+fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(), Failure> {
     const TRIES: usize = 3;
     let failed = |why: &str| {
         let dir = dir.display();
@@ -142,16 +158,16 @@ fn together(client: &mut Client, names: &[String], dir: &Path) -> Result<(), Fai
     let mut reached = vec![0; names.len()];
     for ((name, dir), reached) in folders(names, dir).zip(&mut reached) {
         if !dir.join(manifest::NAME).exists() {
-            *reached = take(client, name, &dir).and_then(|()| position(&dir))?;
+            *reached = take(source, name, &dir).and_then(|()| position(&dir))?;
         }
     }
     for _ in 0..TRIES {
-        let Some(moment) = moment::find(client, names).map_err(|why| failed(&why))? else {
+        let Some(moment) = moment::find(source.client, names).map_err(|why| failed(&why))? else {
             continue;
         };
         for (((name, dir), upto), reached) in folders(names, dir).zip(&moment).zip(&mut reached) {
             if reached != upto {
-                *reached = add(client, name, &dir, *upto).and_then(|()| position(&dir))?;
+                *reached = add(source, name, &dir, *upto).and_then(|()| position(&dir))?;
             }
         }
         if reached == moment {
@@ -224,9 +240,9 @@ pub(crate) fn keyspaces(client: &mut Client) -> Result<Vec<String>, Failure> {
     }
 }
 
-fn take(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure> {
+fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failure> {
     if dir.join(manifest::NAME).exists() {
-        return add(client, keyspace, dir, 0);
+        return add(source, keyspace, dir, 0);
     }
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     if dir.exists() && std::fs::read_dir(dir).map_err(failed)?.next().is_some() {
@@ -238,7 +254,12 @@ fn take(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(), Failure> 
     #[cfg(unix)]
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o777));
     let partial = builder.prefix(".atoll-backup-").tempdir_in(parent).map_err(failed)?;
-    let (manifest, file) = full(client, keyspace, partial.path())?;
+    let said = begin(source.client, keyspace)?;
+    let file = full(source.client, &said, partial.path())?;
+    let mut manifest =
+        Manifest::new(said.text("cluster")?, said.text("keyspace")?, said.text("contract")?);
+    manifest.files.push(file.clone());
+    source.is_as_before(dir)?;
     manifest.write(partial.path())?;
     sync_folder(partial.path())?;
     std::fs::rename(partial.path(), dir).map_err(failed)?;
@@ -267,11 +288,15 @@ fn patiently(client: &mut Client, args: &[&[u8]]) -> Result<Fields, Failure> {
     }
 }
 
-/// A full state, as a file in `dir`.
-fn full(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(Manifest, File), Failure> {
-    let said = patiently(client, &[b"ATOLL", b"BACKUP", b"BEGIN", keyspace.as_bytes()])?;
-    let (index, keys) = (said.number("index")?, said.number("keys")?);
-    let name = format!("full-{index}.atoll");
+/// Has a view of the state frozen; what the node says of it.
+fn begin(client: &mut Client, keyspace: &str) -> Result<Fields, Failure> {
+    patiently(client, &[b"ATOLL", b"BACKUP", b"BEGIN", keyspace.as_bytes()])
+}
+
+/// The state that was begun, as a file in `dir`.
+fn full(client: &mut Client, said: &Fields, dir: &Path) -> Result<File, Failure> {
+    let (keyspace, keys) = (said.text("keyspace")?, said.number("keys")?);
+    let name = format!("full-{}.atoll", said.number("index")?);
     let mut progress = Progress::new(format!("{keyspace}: about {} bytes", said.number("bytes")?));
     let mut found = 0;
     let written = write(dir, &name, Kind::Full, |put| {
@@ -291,18 +316,13 @@ fn full(client: &mut Client, keyspace: &str, dir: &Path) -> Result<(Manifest, Fi
         }
         client.ask(&["ATOLL", "BACKUP", "END"]).map(|_| ())
     })?;
-    let place = Place { after: 0, keys, ..Place::of(&said)? };
-    let file = place.file(name, Kind::Full, written);
-    let mut manifest =
-        Manifest::new(said.text("cluster")?, said.text("keyspace")?, said.text("contract")?);
-    manifest.files.push(file.clone());
-    Ok((manifest, file))
+    Ok(Place { after: 0, keys, ..Place::of(said)? }.file(name, Kind::Full, written))
 }
 
 /// Adds to a backup what was committed since, `upto` a position unless that is 0; or a new full state if the log does
 /// not reach back.
-fn add(client: &mut Client, keyspace: &str, dir: &Path, upto: u64) -> Result<(), Failure> {
-    let mut manifest = Manifest::read(dir)?;
+fn add(source: &mut Source<'_>, keyspace: &str, dir: &Path, upto: u64) -> Result<(), Failure> {
+    let (client, mut manifest) = (&mut *source.client, Manifest::read(dir)?);
     if manifest.keyspace != keyspace {
         let held = &manifest.keyspace;
         return Err(format!("{}: holds keyspace {held}, not {keyspace}", dir.display()));
@@ -319,25 +339,11 @@ fn add(client: &mut Client, keyspace: &str, dir: &Path, upto: u64) -> Result<(),
     let first = match log(client, &start, upto) {
         Err(text) if text.starts_with("GONE") => {
             out::line(format_args!("{}: {text}; taking a full state", dir.display()));
-            let (new, file) = full(client, keyspace, dir)?;
-            if new.cluster != manifest.cluster {
-                let held = &manifest.cluster;
-                return Err(format!(
-                    "{}: is of cluster {held}, not {}",
-                    dir.display(),
-                    new.cluster
-                ));
-            }
-            if file.index < last.index {
-                return Err(format!(
-                    "{}: reaches position {}, the keyspace is at {}: another log, for another folder",
-                    dir.display(),
-                    last.index,
-                    file.index
-                ));
-            }
-            manifest.files.push(file);
-            return added(&manifest, dir);
+            let said = begin(client, keyspace)?;
+            let fits = manifest.admits(&said.text("cluster")?, said.number("index")?);
+            fits.map_err(|why| format!("{}: {why}", dir.display()))?;
+            manifest.files.push(full(client, &said, dir)?);
+            return added(source, &manifest, dir);
         }
         other => other?,
     };
@@ -363,10 +369,11 @@ fn add(client: &mut Client, keyspace: &str, dir: &Path, upto: u64) -> Result<(),
         Ok(())
     })?;
     manifest.files.push(Place { after: last.index, ..place }.file(name, Kind::Log, written));
-    added(&manifest, dir)
+    added(source, &manifest, dir)
 }
 
-fn added(manifest: &Manifest, dir: &Path) -> Result<(), Failure> {
+fn added(source: &mut Source<'_>, manifest: &Manifest, dir: &Path) -> Result<(), Failure> {
+    source.is_as_before(dir)?;
     let file = manifest.last();
     sync_folder(dir)?;
     manifest.write(dir)?;

@@ -60,13 +60,20 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
 fn restore(args: &Restore, parts: &[(PathBuf, Manifest)]) -> Result<(), Failure> {
     let keyspace = parts[0].1.whose();
     let (mut sealed, mut changed, mut all, mut last) = (false, false, 0, 0);
+    let position = |dir, manifest: &Manifest| {
+        moment::of(dir).map(|moment| args.at.or(moment).unwrap_or(manifest.last().index))
+    };
+    // The later ones are made twice, since only one is to be in memory.
+    for (dir, manifest) in &parts[1..] {
+        read::state(dir, manifest, position(dir, manifest)?, Planted::NONE)?;
+    }
     let mut target = Target {
         addr: &args.addr,
         password: args.password.as_deref(),
         client: Client::connect(&args.addr, args.password.as_deref())?,
     };
     for (nth, (dir, manifest)) in parts.iter().enumerate() {
-        let at = args.at.or(moment::of(dir)?).unwrap_or(manifest.last().index);
+        let at = position(dir, manifest)?;
         let state = read::state(dir, manifest, at, Planted::NONE)?;
         let (name, keys) = (&manifest.keyspace, state.keys());
         out::line(format_args!(
@@ -79,7 +86,7 @@ fn restore(args: &Restore, parts: &[(PathBuf, Manifest)]) -> Result<(), Failure>
         sealed = target.prepare(keyspace, &names, contract)?;
         // By its place: a partition that was split off has a number of its own, and a new keyspace counts them through.
         let name = target.fits(keyspace, (&manifest.contract, parts.len()), nth)?;
-        changed |= target.load(&name, backup_id(manifest, at)?, state)?;
+        changed |= target.load((&name, sealed), backup_id(manifest, at)?, state)?;
         (all, last) = (all + keys, at);
     }
     if sealed {
@@ -189,13 +196,20 @@ impl Target<'_> {
     }
 
     /// Gives the keyspace the pieces that it has not; false if it had all.
-    fn load(&mut self, name: &str, backup: u64, state: Replay) -> Result<bool, Failure> {
+    fn load(
+        &mut self,
+        (name, sealed): (&str, bool),
+        backup: u64,
+        state: Replay,
+    ) -> Result<bool, Failure> {
         let status = [b"ATOLL", b"RESTORE".as_slice(), b"STATUS", name.as_bytes()];
         let status = self.until_done(&status)?;
         let mine = status.number("backup")? == backup;
         let held = status.number("keys")?;
         if status.number("whole")? == 1 && held > 0 {
-            let other = format!("keyspace {name} holds {held} keys already");
+            let way =
+                if sealed { "of another restore: KEYSPACE DROP makes room" } else { "already" };
+            let other = format!("keyspace {name} holds {held} keys {way}");
             return if mine { Ok(false) } else { Err(other) };
         }
         let goes_on = mine && status.number("whole")? == 0;

@@ -115,6 +115,11 @@ impl Db {
         Lookup::Ready((out.len() > 2).then_some(out))
     }
 
+    /// Whether some parts of a collection have come, and not the last: it is no key yet, but a view has them.
+    pub fn is_assembling(&self) -> bool {
+        self.arriving.is_some()
+    }
+
     /// A chunk without keys.
     pub fn empty_chunk() -> Vec<u8> {
         vec![KIND, VERSION]

@@ -17,12 +17,17 @@ impl Node {
         outcome: Outcome,
         out: &mut Effects<Node>,
     ) {
-        if asker.node == self.identity.node {
-            // What a replica in quarantine computes is nobody's answer: the leader's comes.
-            if asker.life == self.identity.life && !self.groups[&id].is_quarantined() {
-                self.resolve(now, asker.number, outcome, out);
-            }
-        } else if self.groups[&id].raft.is_leading() {
+        let is_ours = asker.node == self.identity.node;
+        if is_ours && asker.life != self.identity.life {
+            return;
+        }
+        let group = &self.groups[&id];
+        if group.is_quarantined() {
+            return; // What it computes is nobody's answer: that of a sound leader comes.
+        }
+        if is_ours {
+            self.resolve(now, asker.number, outcome, out);
+        } else if group.raft.is_leading() {
             self.send_answer(id, asker, outcome, out);
         }
     }
@@ -71,13 +76,15 @@ impl Node {
         if self.groups.get(&id).is_some_and(|group| group.forwarded.contains(&name)) {
             return; // A retry of what is in the log already: its answer comes when it is applied.
         }
-        match self.groups.get_mut(&id) {
+        match self.groups.get(&id) {
             Some(group) if group.raft.is_leading() => {
                 if let Some(outcome) = group.machine.waited(&session) {
                     return self.send_answer(id, asker, outcome, out);
                 }
-                group.forwarded.insert(name);
-                self.gather_write(id, body);
+                if self.takes_writes(group) {
+                    self.groups.get_mut(&id).expect("just seen").forwarded.insert(name);
+                    self.gather_write(id, body);
+                }
             }
             group => {
                 let leader = group.and_then(|group| group.leader_node());

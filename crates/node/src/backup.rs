@@ -149,6 +149,10 @@ impl Node {
             return Err(crate::restore::partial());
         }
         let count = keys.map_or(0, |keys| keys.db.len());
+        if count == 0 && keys.is_some_and(|keys| keys.db.is_assembling()) {
+            // Who hears of no keys asks for no chunk.
+            return Err(Reply::err("TRYAGAIN the first key of the partition is on its way"));
+        }
         let again = group.view.as_ref().is_some_and(|view| view.serves(backup));
         if group.view.is_some() && !again {
             return Err(Reply::err(

@@ -14,7 +14,7 @@ pub(crate) struct Census {
     led: BTreeMap<NodeId, BTreeSet<GroupId>>,
     /// By how much the node had logged before what each group still needs.
     pins: BTreeSet<(u64, GroupId)>,
-    /// Bytes of state.
+    /// Bytes that it takes to write all groups anew.
     state: u64,
     /// Groups whose replicas were not all seen to be equal since something changed.
     pub(crate) unsettled: BTreeSet<GroupId>,
@@ -62,7 +62,7 @@ impl Census {
 
     /// Notes how large a group's state is, and from where on it needs the log.
     pub(crate) fn weigh(&mut self, id: GroupId, group: &mut Group) {
-        let bytes = group.machine.bytes();
+        let bytes = group.machine.bytes() + group.carried;
         self.state = self.state - group.counted.bytes + bytes;
         group.counted.bytes = bytes;
         let pin = group.kept.logged;

@@ -4,7 +4,7 @@
 //! Every [`PERIOD`] the leader says what its state sums up to at an index (a sum kept by each change, so this
 //! costs no scan). Each replica compares when its own state is at that very index, and answers with its own sum.
 //! A replica that differs from what a majority has is told so. It is in quarantine from then on: it answers no
-//! reads, proposes nothing, gives no snapshot or backup, and does not keep leading; it still votes and
+//! reads, proposes nothing, gives no snapshot or backup, and leads only to pass its log on; it still votes and
 //! acknowledges, since its log is not in doubt. It fetches the state from the leader as a backup does
 //! (`backup`), applies what its own log holds after that, and is a replica as any again. If no sum has a
 //! majority, nobody is believed: an event says so, and the operator decides. A witness has no sum, and does not count.
@@ -16,7 +16,7 @@ use crate::api::Event;
 use crate::backup::Export;
 use crate::catalog::CATALOG_GROUP;
 use crate::gateway::Owner;
-use crate::group::Group;
+use crate::group::{Group, Queue};
 use crate::machine::Machine;
 use crate::message::{Content, GroupId};
 use crate::proposal::{Operation, Outcome};
@@ -194,14 +194,13 @@ impl Node {
     ) {
         // Nobody is to get this state, not a client, a follower, or a start that finds it as a snapshot.
         self.end_view(id);
-        // Its log is whole, only its state is not: another may lead at once. After this it is silent as a leader.
+        // Its log is whole, only its state is not: another may lead at once.
         self.drive(now, id, Input::Request(raft::Request::StepDown), out);
         let Some(group) = self.groups.get_mut(&id) else { return };
         self.census.unsettled.insert(id);
         if !core::mem::replace(&mut group.compared.quarantined, true) {
             let keyspace = group.info.keyspace.name.clone();
-            // It will go on from its own log, wherever the state that it fetches ends.
-            group.raft.set_hold(usize::MAX);
+            group.raft.set_unfit(true);
             Node::event(out, Event::Diverged { keyspace, index });
         }
         self.rebuild(now, id, out);
@@ -289,10 +288,11 @@ impl Node {
         group.machine = rebuild.machine.expect("just seen");
         group.applied_term = term;
         let later = |entry: &&raft::Entry| entry.index > index && entry.index <= commit;
-        group.queue = group.raft.entries().filter(later).cloned().collect();
+        group.queue = Queue::from(group.raft.entries().filter(later).cloned().collect::<Vec<_>>());
         (group.paused, group.view, group.staging) = (None, None, None);
         group.reads.values_mut().for_each(|read| read.loading = None);
         group.compared.quarantined = false;
+        group.raft.set_unfit(false);
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
         self.weigh(id);
@@ -312,15 +312,12 @@ impl Compared {
 }
 
 impl Group {
-    /// Whether an input is to be ignored: this replica leads what it must not be asked about, and by its silence
-    /// the others take over.
-    pub(crate) fn is_silenced(&self, input: &Input<Raft>) -> bool {
-        let newer =
-            matches!(input, Input::Message { message, .. } if message.term() > self.raft.term());
-        self.is_quarantined() && self.raft.is_leading() && !newer
+    /// Whether it fetches a state. It will go on from its own log, wherever that state ends.
+    pub(crate) fn is_being_rebuilt(&self) -> bool {
+        self.compared.rebuild.is_some()
     }
 
-    /// Whether an input asks this replica to lead what it must not be asked about: it would only fall silent.
+    /// Whether an input asks this replica to lead what it must not be asked about: it would only hand over again.
     pub(crate) fn declines(&self, input: &Input<Raft>) -> bool {
         self.is_quarantined()
             && matches!(input, Input::Message { message: raft::Message::TimeoutNow { .. }, .. })

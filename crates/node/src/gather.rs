@@ -9,6 +9,9 @@
 //! round may be under way for each [`ROUND_TRIP`] that a round takes at its best.
 //!
 //! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
+//!
+//! Clients that give up write again, so a leader that is heard and cannot commit would take writes for ever. Beyond a
+//! backlog it takes none ([`Node::takes_writes`]): gateways send them again, until their time is up.
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
@@ -44,8 +47,10 @@ struct Waiting {
 /// The rounds of a group that this node leads.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rounds {
-    /// The last index of each and when it began, oldest first.
-    under_way: VecDeque<(u64, Instant)>,
+    /// The last index of each, when it began and its bytes, oldest first.
+    under_way: VecDeque<(u64, Instant, usize)>,
+    /// Their sum.
+    bytes: usize,
     /// What a round takes when nothing holds it up: the shortest seen, slowly forgotten.
     shortest: Option<Duration>,
     /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
@@ -55,9 +60,10 @@ pub(crate) struct Rounds {
 impl Rounds {
     /// What is committed up to `index` is on its way no more.
     fn committed(&mut self, now: Instant, index: u64) {
-        while let Some((last, began)) = self.under_way.front()
+        while let Some((last, began, bytes)) = self.under_way.front()
             && *last <= index
         {
+            self.bytes -= bytes;
             let took = now.since(*began);
             let forgotten = |best: Duration| best + best / 16 + Duration::from_micros(1);
             self.shortest = Some(self.shortest.map_or(took, |best| took.min(forgotten(best))));
@@ -67,7 +73,7 @@ impl Rounds {
 
     /// Whether another may begin with so many writes; everything up to `commit` is committed.
     fn may_begin(&self, writes: usize, commit: u64) -> bool {
-        let entries = self.under_way.back().map_or(0, |(last, _)| last.saturating_sub(commit));
+        let entries = self.under_way.back().map_or(0, |(last, ..)| last.saturating_sub(commit));
         let shortest = self.shortest.unwrap_or_default().as_nanos();
         if writes as u64 >= entries && u128::from(entries) <= FEW.max(shortest / EACH.as_nanos()) {
             return true;
@@ -78,6 +84,13 @@ impl Rounds {
 }
 
 impl Node {
+    /// Whether a group that is led here has room for another write.
+    pub(crate) fn takes_writes(&self, group: &Group) -> bool {
+        let id = group.info.group;
+        let gathered = self.gathered.0.get(&id).map_or(0, |waiting| waiting.bytes);
+        (gathered + group.rounds.bytes + group.queue.bytes()) as u64 <= self.backlog_limit(id)
+    }
+
     /// Leaves a client's write to a group that is led here for the group's next round.
     pub(crate) fn gather_write(&mut self, id: GroupId, body: Body) {
         assert!(body.session.is_some(), "nobody could be told what became of it");
@@ -140,6 +153,7 @@ impl Node {
             return;
         }
         let mut sessions: Vec<Session> = bodies.iter().filter_map(|body| body.session).collect();
+        let logged = self.logged;
         let proposed = self.propose_first(now, id, &mut bodies, out);
         if proposed.is_ok() {
             sessions.truncate(sessions.len() - bodies.len());
@@ -150,7 +164,9 @@ impl Node {
             match proposed {
                 Ok(_) => {
                     term = Some(group.raft.term());
-                    group.rounds.under_way.push_back((group.raft.last_index(), now.mono));
+                    let bytes = usize::try_from(self.logged - logged).expect("they are in memory");
+                    group.rounds.under_way.push_back((group.raft.last_index(), now.mono, bytes));
+                    group.rounds.bytes += bytes;
                 }
                 Err(_) => group.forwarded.clear(), // All that was appended belongs to a term that is over.
             }

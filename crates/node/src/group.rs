@@ -29,7 +29,7 @@ pub struct Group {
     /// The term of the entry at `machine.applied()`.
     pub(crate) applied_term: u64,
     /// Committed, not yet applied.
-    pub(crate) queue: VecDeque<Entry>,
+    pub(crate) queue: Queue,
     /// The load that the first entry of the queue waits for.
     pub(crate) paused: Option<u64>,
     /// Whether the rest of the queue waits for the next turn.
@@ -51,6 +51,8 @@ pub struct Group {
     pub(crate) staging: Option<Box<Staging>>,
     /// Which records are still needed.
     pub(crate) kept: Kept,
+    /// Bytes of entries that it wrote once more when it last kept the node's log long.
+    pub(crate) carried: u64,
     /// Whether it holds what the others hold.
     pub(crate) compared: Compared,
     /// Whether a backup was made from here: the next one wants what was written since.
@@ -75,6 +77,54 @@ pub struct Group {
     pub(crate) heat: Heat,
 }
 
+/// Entries in order, and their bytes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Queue {
+    entries: VecDeque<Entry>,
+    bytes: usize,
+}
+
+impl Queue {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn append(&mut self, later: Queue) {
+        self.bytes += later.bytes;
+        match self.entries.is_empty() {
+            true => self.entries = later.entries,
+            false => self.entries.extend(later.entries),
+        }
+    }
+
+    pub(crate) fn pop_front(&mut self) -> Option<Entry> {
+        self.entries.pop_front().inspect(|entry| self.bytes -= entry.bytes())
+    }
+
+    pub(crate) fn push_front(&mut self, entry: Entry) {
+        self.bytes += entry.bytes();
+        self.entries.push_front(entry);
+    }
+
+    pub(crate) fn clear(&mut self) {
+        *self = Queue::default();
+    }
+}
+
+impl From<Vec<Entry>> for Queue {
+    fn from(entries: Vec<Entry>) -> Queue {
+        Queue { bytes: entries.iter().map(Entry::bytes).sum(), entries: entries.into() }
+    }
+}
+
+impl core::ops::Deref for Queue {
+    type Target = VecDeque<Entry>;
+
+    fn deref(&self) -> &VecDeque<Entry> {
+        &self.entries
+    }
+}
+
 /// What the cores emit, one after the other: idle groups hold no buffers for it.
 #[derive(Debug)]
 pub(crate) struct Scratch<P: Protocol>(pub(crate) Effects<P>);
@@ -96,6 +146,7 @@ impl<P: Protocol> Clone for Scratch<P> {
 pub(crate) struct PendingRead {
     pub(crate) asker: Asker,
     pub(crate) body: Body,
+    pub(crate) came: Instant,
     /// The leader's clock when it was first tried: later tries see no more keys due than the first.
     pub(crate) wall: Option<WallClock>,
     /// Its chance, the same at every try.
@@ -138,7 +189,7 @@ impl Group {
             raft,
             machine,
             applied_term,
-            queue: VecDeque::new(),
+            queue: Queue::default(),
             paused: None,
             applying: false,
             ticks: 0..0,
@@ -150,6 +201,7 @@ impl Group {
             view: None,
             staging: None,
             kept,
+            carried: 0,
             compared: Compared::default(),
             backed_up: false,
             chosen: false,

@@ -7,7 +7,7 @@ mod reads;
 use crate::api::Event;
 use crate::catalog::CATALOG_GROUP;
 use crate::gather::Rounds;
-use crate::group::Asker;
+use crate::group::{Asker, Queue};
 use crate::message::{Content, GroupId, Record};
 use crate::proposal::{Body, Proposal};
 use crate::seal;
@@ -39,10 +39,6 @@ impl Node {
             return;
         }
         let Some(group) = self.groups.get_mut(&id) else { return };
-        if group.is_silenced(&input) {
-            self.timers.set(Timer::Raft(id), None);
-            return;
-        }
         if group.declines(&input) {
             return;
         }
@@ -242,11 +238,9 @@ impl Node {
 
     fn committed(&mut self, now: Now, id: GroupId, entries: Vec<Entry>, out: &mut Effects<Node>) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
-        let bytes: usize = entries.iter().map(Entry::bytes).sum();
-        match group.queue.is_empty() {
-            true => group.queue = entries.into(),
-            false => group.queue.extend(entries),
-        }
+        let entries = Queue::from(entries);
+        let bytes = entries.bytes();
+        group.queue.append(entries);
         group.round_trips(now.mono);
         // Who hands over must answer while it leads, and a move goes on only when all is applied.
         if bytes >= LATER_BYTES && !group.raft.is_handing_over() && !self.catalog().is_moving(id) {
@@ -335,7 +329,7 @@ impl Node {
         if id == CATALOG_GROUP {
             self.catalog_changed(now, out);
         }
-        self.maybe_snapshot(id, out);
+        self.maybe_snapshot(now, id, out);
     }
 
     fn apply_later(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {

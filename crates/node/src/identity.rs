@@ -8,15 +8,15 @@
 //! tail torn by a crash was never vouched for, and positions go on counting when old segments are recycled. A log that
 //! ends earlier was put back from a copy, or cut by damage: it lacks votes and acknowledgements that others count on.
 //!
-//! The node is told ([`Content::Disowned`]), notes it and stops; its folder does not open again. A node that has just
-//! started gives no vote for the shortest election timeout (raft's promise to a leader it may have had): any peer that
-//! knows better has told it by then.
+//! The node is told ([`Content::Disowned`]), notes it and stops; its folder does not open again. A node that was
+//! started again is on probation for the shortest election timeout: it hears nothing of Raft, so it neither votes nor
+//! acknowledges, and says in each interval that it is there. Any peer that knows better has told it by then.
 //!
 //! What is remembered must not cost a record a message. Peers that no promise goes to hear of a log's end by one small
 //! packet per shortest election timeout, if it has moved, and all of it is noted in the log as often, if it has
 //! changed ([`Node::vouch`]). What this leaves unseen: docs/protocols/raft.md, "Lost and restored disks".
 
-use crate::api::{Event, Output};
+use crate::api::{Config, Event, Output};
 use crate::message::{Content, Identity, Packet, Record};
 use crate::moves::Moves;
 use crate::state::Node;
@@ -41,6 +41,12 @@ fn began(life: u64) -> Position {
     Position(life >> DRAWN)
 }
 
+/// When the probation of a life ends that begins now. Before the first, nothing was promised.
+pub(crate) fn probation(now: Now, life: u64, config: &Config) -> Instant {
+    let is_trusted = life == 1 || config.planted.is(Mutant::NoProbation);
+    if is_trusted { Instant(0) } else { now.mono + config.election.0 }
+}
+
 /// So often peers are told where a log ends that does not move.
 const TIMES: u32 = 3;
 
@@ -56,6 +62,8 @@ pub(crate) struct Known {
 /// What a node has said and written down of how far logs reach.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Vouching {
+    /// When this life's probation ends.
+    probation: Instant,
     /// When it is next time to.
     next: Instant,
     /// What all peers were told last of this log, and how often: a link may lose it.
@@ -69,6 +77,16 @@ pub(crate) struct Vouching {
 }
 
 impl Vouching {
+    /// Of a life that begins now.
+    pub(crate) fn new(now: Now, life: u64, config: &Config) -> Vouching {
+        Vouching { probation: probation(now, life, config), ..Vouching::default() }
+    }
+
+    /// Whether a peer may yet say that this node has forgotten something.
+    pub(crate) fn is_on_probation(&self, now: Now) -> bool {
+        now.mono < self.probation
+    }
+
     /// What a message vouches for that leaves when everything before `stamp` is durable. Not for notes at the end: no
     /// promise rests on them, and idle nodes would note each other's notes for ever.
     pub(crate) fn upto(&self, stamp: Position) -> Position {

@@ -324,7 +324,8 @@ impl Node {
         };
         let able = group.info.keyspace.members.iter().filter_map(|(replica, node)| {
             let standing = all.get(node).filter(|_| *node != me)?;
-            group.raft.could_lead(now.mono, *replica).then_some((*node, standing))
+            let listens = !self.alive.is_on_probation(now, *node);
+            (listens && group.raft.could_lead(now.mono, *replica)).then_some((*node, standing))
         });
         // Of equals the first.
         let (to, best) = able.min_by_key(|(node, standing)| {

@@ -60,6 +60,8 @@ struct Peer {
     said: Option<Instant>,
     /// The feature level that it said in its present life; 0 if it said none.
     level: u16,
+    /// By then its probation is over (`identity`).
+    probation: Instant,
 }
 
 impl Peer {
@@ -72,7 +74,7 @@ impl Peer {
             }
         };
         let ear = Ear::new(now.mono, &detector, interval);
-        Peer { ear, silent: false, told: Instant(0), said: None, level: 0 }
+        Peer { ear, silent: false, told: Instant(0), said: None, level: 0, probation: Instant(0) }
     }
 
     /// A packet has come. From one that leads here there is one in each interval at least, so a longer pause says how
@@ -116,6 +118,11 @@ impl Peers {
     /// The feature level that a peer has said in its present life; 0 if it has said none.
     pub(crate) fn level(&self, node: NodeId) -> u16 {
         self.0.get(&node).map_or(0, |peer| peer.level)
+    }
+
+    /// Whether a peer was started again so lately that it may not listen to Raft yet.
+    pub(crate) fn is_on_probation(&self, now: Now, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|peer| now.mono < peer.probation)
     }
 
     /// Whether nothing was heard of a peer for long.
@@ -173,6 +180,7 @@ impl Node {
         if reborn {
             // Perhaps with an older binary; and whatever it led, it leads no more.
             (peer.level, peer.said) = (0, None);
+            peer.probation = crate::identity::probation(now, life, &self.config);
             self.forget_sums(from);
             self.rates.forget(from);
             self.tell(now, (from, from), |peer| Request::PeerDown { peer }, out);
@@ -226,7 +234,8 @@ impl Node {
         let often = if self.level > 0 { self.often() } else { ANYWAY };
         let mut next = now.mono + interval;
         for node in peers {
-            let due = self.alive.due(node, self.leads_on(node), (interval, interval * often));
+            let listens = self.leads_on(node) || self.vouching.is_on_probation(now);
+            let due = self.alive.due(node, listens, (interval, interval * often));
             if let Some(at) = due.filter(|at| *at > now.mono) {
                 next = next.min(at);
                 continue;
@@ -309,7 +318,9 @@ impl Node {
         }
         let others = group.info.keyspace.members.iter().filter(|(_, node)| *node != me);
         let agrees = |node| self.alive.understands(node) || self.is_down(node);
-        if group.raft.is_leading() && others.clone().all(|(_, node)| agrees(*node)) {
+        // An entry may turn out to be damaged: the replica is gone then, and its node is not missed.
+        let is_done = group.raft.is_leading() && group.queue.is_empty();
+        if is_done && others.clone().all(|(_, node)| agrees(*node)) {
             let down = others.filter(|(_, node)| self.is_down(*node));
             let without = down.map(|(replica, _)| *replica).collect();
             self.drive(now, id, Input::Request(Request::GoQuiet { without }), out);

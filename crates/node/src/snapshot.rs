@@ -148,14 +148,15 @@ fn hold(state: u64, floor: u64) -> usize {
 
 impl Node {
     /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node.
-    pub(crate) fn maybe_snapshot(&mut self, id: GroupId, out: &mut Effects<Node>) {
+    pub(crate) fn maybe_snapshot(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let floor = self.config.snapshot_bytes;
         let limit = self.cache_limit();
         let Some(group) = self.groups.get_mut(&id) else { return };
         group.drop_overtaken();
         let (log, state) = (group.raft.log_bytes() as u64, group.snapshot_after(limit));
         let least = floor.max(state);
-        group.raft.set_hold(if group.backed_up { usize::MAX } else { hold(state, floor) });
+        let keeps_all = group.backed_up || group.is_being_rebuilt();
+        group.raft.set_hold(if keeps_all { usize::MAX } else { hold(state, floor) });
         let outweighs = log > least;
         if log > TOO_LONG * least {
             self.give_up_sending(id);
@@ -164,11 +165,28 @@ impl Node {
         if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }
-        // An idle group writes the snapshot it has once more, further on in the log.
         if let Some(pinning) = self.pinning(floor)
-            && self.may_freeze(pinning)
+            && self.is_unoccupied(pinning)
         {
-            self.write_snapshot(pinning, out);
+            self.move_on(now, pinning, out);
+        }
+    }
+
+    /// An idle group writes what it has once more, further on in the log: its state, and the entries after that, which
+    /// without a majority it may never get to apply. Those go in one record, so not if they are too many.
+    fn move_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let (first, logged, group) = (out.reached(), self.logged, &self.groups[&id]);
+        let after = group.machine.applied();
+        let open = group.raft.entries().filter(|entry| entry.index > after);
+        let bytes: u64 = open.map(|entry| entry.bytes() as u64).sum();
+        if bytes <= 2 * self.config.snapshot_bytes && (bytes > 0 || after == 0) {
+            self.drive(now, id, Input::Request(raft::Request::Rewrite { after }), out);
+        }
+        let carried = self.logged - logged;
+        self.groups.get_mut(&id).expect("just seen").carried = carried;
+        match after {
+            0 => self.keep_from(id, first, carried, out), // Its state is that of a new replica.
+            _ => self.write_snapshot(id, out),
         }
     }
 
@@ -191,13 +209,17 @@ impl Node {
     }
 
     fn may_freeze(&mut self, id: GroupId) -> bool {
+        self.is_unoccupied(id) && self.groups[&id].machine.applied() > 0
+    }
+
+    /// Whether a group's state is sound, and no snapshot of it or for it is under way.
+    fn is_unoccupied(&mut self, id: GroupId) -> bool {
         let group = self.groups.get_mut(&id).expect("just seen");
         group.drop_overtaken();
         group.view.is_none()
             && !group.is_quarantined()
             && group.staging.is_none()
             && group.machine.applied() >= group.raft.mark().index
-            && group.machine.applied() > 0
     }
 
     /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all
@@ -213,8 +235,9 @@ impl Node {
         assert!(group.view.is_none(), "two views of one group");
         let mark = group.applied_mark();
         let header = group.machine.freeze();
-        // A table on disk has yet to read its first chunk, but it has one if it has a key.
-        let empty = group.machine.keys().is_none_or(|keys| keys.db.is_empty());
+        // A table on disk has yet to read its first chunk, but it has one if it has a key, or a part of one.
+        let empty =
+            group.machine.keys().is_none_or(|it| it.db.is_empty() && !it.db.is_assembling());
         let next = if empty { Lookup::Ready(None) } else { group.machine.chunk(chunk_bytes) };
         let mut chunks = Chunks::new(id, mark.index, self.config.planted);
         let sealed = chunks.seal(&header, empty);

@@ -99,8 +99,9 @@ impl Node {
     ) {
         let Some(held) = self.groups.get(&group) else { return }; // Not created here yet, or damaged.
         let member = held.info.keyspace.node_of(sender) == Some(from);
-        let expected = member && held.info.replica == to;
-        let expected = expected && !self.would_swamp(group, &message);
+        let is_deaf = from != self.identity.node && self.vouching.is_on_probation(now);
+        let expected = member && held.info.replica == to && !is_deaf;
+        let expected = expected && !self.would_swamp(held, &message);
         let is_witness = held.info.is_witness();
         if !expected || is_witness && self.has_no_room(group, &mut message, out) {
             return;

@@ -25,7 +25,7 @@ use wire::resp::Reply;
 const AHEAD: usize = 256;
 /// ... and how many keys at most.
 const KEYS_AHEAD: usize = 1024;
-/// A follower may always be so many bytes ahead of its engine, and a witness of the others.
+/// A log may always be so many bytes ahead of its state, and a witness of the others.
 pub(crate) const LEAST_BACKLOG: u64 = 256 << 10;
 /// Every table has this much memory, however many there are.
 const LEAST_CACHE: u64 = 16 << 10;
@@ -236,22 +236,19 @@ impl Node {
         }
     }
 
-    /// Whether a follower's engine is so far behind that this is to be lost, and sent again. Its log would take it at
-    /// once, and memory would hold what the engine has not taken.
-    pub(crate) fn would_swamp(&self, id: GroupId, message: &raft::Message) -> bool {
-        if !self.on_disk.contains(&id) {
-            return false;
-        }
-        let (group, limit) = (
-            &self.groups[&id],
-            self.cache_limit().max(self.config.snapshot_bytes / 2).max(LEAST_BACKLOG),
-        );
+    /// How many bytes of a group's writes may wait to be applied.
+    pub(crate) fn backlog_limit(&self, id: GroupId) -> u64 {
+        let cache = if self.on_disk.contains(&id) { self.cache_limit() } else { 0 };
+        cache.max(self.config.snapshot_bytes / 2).max(LEAST_BACKLOG)
+    }
+
+    /// Whether a follower's state is so far behind that this is to be lost, and sent again. Its log would take it at
+    /// once, and memory would hold what is not applied, or what the engine has not taken.
+    pub(crate) fn would_swamp(&self, group: &Group, message: &raft::Message) -> bool {
+        let limit = self.backlog_limit(group.info.group);
         match message {
             raft::Message::Append { entries, .. } => {
-                // Roughly: as if all that wait were like these.
-                let each =
-                    entries.iter().map(raft::Entry::bytes).sum::<usize>() / entries.len().max(1);
-                (each * group.queue.len()) as u64 > limit
+                !entries.is_empty() && group.queue.bytes() as u64 > limit
             }
             raft::Message::Chunk { .. } => {
                 let staged = group.staging.as_ref().and_then(|it| it.loading.machine.keys());

@@ -12,6 +12,7 @@ use wire::resp::Args;
 mod acl;
 mod alter;
 mod backup;
+mod bounds;
 mod clients;
 mod cluster;
 mod commands;
@@ -69,6 +70,8 @@ struct Trio {
     raw: Vec<u8>,
     /// A node that nothing comes from or gets to.
     cut: Option<NodeId>,
+    /// What is lost on its way between any two.
+    loses: fn(&crate::Content) -> bool,
     now: u64,
     /// A node whose disk takes nothing, and the write that waits for it.
     stuck: Option<usize>,
@@ -149,6 +152,7 @@ impl Trio {
             replies: Vec::new(),
             raw: Vec::new(),
             cut: None,
+            loses: |_| false,
             now: 1,
             stuck: None,
             waiting: None,
@@ -176,8 +180,9 @@ impl Trio {
         let now = Now { mono: Instant(self.now), wall, ..Now::default() };
         for (from, to, packet) in core::mem::take(&mut self.mail) {
             let bytes = wire::encode(&packet);
-            let packet = wire::decode_all(&bytes).unwrap();
-            if from != to && [Some(from), Some(to)].contains(&self.cut) {
+            let packet: Packet = wire::decode_all(&bytes).unwrap();
+            let is_cut = [Some(from), Some(to)].contains(&self.cut);
+            if from != to && (is_cut || (self.loses)(&packet.content)) {
                 continue;
             }
             if let Some((host, _)) = self.nodes.get_mut(to.0 as usize - 1) {

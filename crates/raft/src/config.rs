@@ -50,6 +50,9 @@ pub struct Config {
     /// Which replicas are witnesses, if any are: the same answer everywhere and for ever. At most one votes. Its host
     /// applies nothing, and a snapshot for it or of it has a mark and no state.
     pub witnesses: Option<fn(NodeId) -> bool>,
+    /// The host has no state to serve from, for now. Like a witness this replica stands late, and leads only until
+    /// another has its log. See [`Raft::set_unfit`].
+    pub unfit: bool,
     /// A named bug, for tests.
     pub planted: Planted,
 }
@@ -83,6 +86,7 @@ impl Config {
             priority: 0,
             first: false,
             witnesses: None,
+            unfit: false,
             planted: Planted::NONE,
         }
     }

@@ -17,7 +17,7 @@ impl Raft {
         self.is_leading() || self.heard.is_some_and(|at| now.since(at) < self.config.election.0)
     }
 
-    fn save_hard(&mut self, out: &mut Effects<Raft>) {
+    pub(crate) fn save_hard(&mut self, out: &mut Effects<Raft>) {
         let (term, vote) = (self.term, self.vote);
         if vote.is_some() && self.config.planted.is(Mutant::ForgetVote) {
             return self.kept.set_hard(term, vote);

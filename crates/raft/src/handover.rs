@@ -3,7 +3,7 @@
 //!
 //! Four roads lead here: the host asks for it ([`crate::Request::Transfer`]), this replica should not lead (its host
 //! says so, or its configuration has removed it: it then stops leading in any case), a voter of a higher priority
-//! has caught up, and this replica is a witness (`witness`).
+//! has caught up, and this replica only stands in (`witness`).
 
 use crate::state::{Flow, Handover, Progress, Role};
 use crate::step::Handled;

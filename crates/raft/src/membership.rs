@@ -165,7 +165,9 @@ impl Raft {
         if !self.would_store(leader, voters) {
             return Err(Refusal::NotStored);
         }
-        let heard = self.heard_lately(now);
+        // A new leader gives all the benefit of the doubt, but this cannot be taken back: they must have answered it.
+        let answered = |id: &NodeId| leader.followers.get(id).is_none_or(|it| it.matched > 0);
+        let heard: NodeSet = self.heard_lately(now).iter().filter(answered).collect();
         let served = voters.overlap(&heard) >= quorum::majority(voters.len());
         let silent = voters.iter().find(|id| !served && !heard.contains(*id));
         silent.map_or(Ok(()), |id| Err(Refusal::Silent(id)))

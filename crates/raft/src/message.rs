@@ -216,6 +216,12 @@ pub enum Request {
         /// Where it reaches.
         mark: Mark,
     },
+    /// Persists term, vote and the entries after `after` once more, so that their older records may go with the next
+    /// snapshot: entries that are never committed would keep them for ever, and with them a log that groups share.
+    Rewrite {
+        /// Where the host's state is. The entries after it must be in memory.
+        after: u64,
+    },
     /// The answer to [`Output::NeedChunk`].
     Chunk {
         /// As asked.

@@ -58,6 +58,19 @@ impl Raft {
         Ok(())
     }
 
+    /// All entries go into one record: at a recovery it replaces those before it whole, or is not there.
+    pub(crate) fn on_rewrite(&mut self, after: u64, out: &mut Effects<Raft>) -> Handled {
+        if after < self.log.base().index.max(self.log.mark().index) || after > self.commit {
+            return Err(Ignored::UselessMark);
+        }
+        self.save_hard(out);
+        let entries = self.log.from(after + 1, usize::MAX);
+        if !entries.is_empty() {
+            self.save_entries(entries, out);
+        }
+        Ok(())
+    }
+
     /// The mark, and with it everything older that a recovery would need; the rest is released.
     fn save_mark(&mut self, mark: Mark, keeps_suffix: bool, out: &mut Effects<Raft>) {
         assert_eq!(self.log.mark(), &mark, "saved before it was taken over");

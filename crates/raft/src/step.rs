@@ -59,6 +59,7 @@ impl Raft {
             Request::Read { context } => self.on_read(now, context, out),
             Request::ReadHere { context } => self.on_read_here(now, context, out),
             Request::Compact { mark } => self.on_compact(mark, out),
+            Request::Rewrite { after } => self.on_rewrite(after, out),
             Request::Chunk { to, transfer, mark, seq, bytes, last } => {
                 self.on_chunk_loaded(now, to, (transfer, seq), mark, (bytes, last), out)
             }

@@ -14,7 +14,8 @@
 //!
 //! **A witness leads to give its log away.** When the leader is lost, what it had committed may be on the witness
 //! alone, which then votes for nobody. So it stands: later than the others, or when it has refused one of them. It
-//! serves nothing, and hands over to the first full replica that has all it has.
+//! serves nothing, and hands over to the first full replica that has all it has. So does a full replica whose host has
+//! no state to serve from ([`crate::Config::unfit`]).
 //!
 //! The price: while a full replica is away nothing is stored, the witness's log grows, and the group is not quiet.
 
@@ -43,6 +44,16 @@ impl Raft {
     /// Whether this replica is one.
     pub fn is_a_witness(&self) -> bool {
         self.is_witness(self.config.id)
+    }
+
+    /// Whether the host is without a state to serve from, from now on.
+    pub fn set_unfit(&mut self, unfit: bool) {
+        self.config.unfit = unfit;
+    }
+
+    /// Whether this replica leads only to give its log away.
+    fn is_stand_in(&self) -> bool {
+        self.is_a_witness() || self.config.unfit
     }
 
     /// Whom to ask instead: who leads, unless that is a witness.
@@ -131,20 +142,20 @@ impl Raft {
 
     /// How much longer than others this replica waits before it stands.
     pub(crate) fn reluctance(&self) -> Duration {
-        if self.is_a_witness() { self.config.election.1 } else { Duration::ZERO }
+        if self.is_stand_in() { self.config.election.1 } else { Duration::ZERO }
     }
 
-    /// This replica has refused `from` for its shorter log. If it is a witness, waiting for a better one may be vain.
+    /// This replica has refused `from` for its shorter log. If it is a stand-in, waiting for a better one may be vain.
     pub(crate) fn stand_in_for(&mut self, now: Instant, from: NodeId) {
         let stands = matches!(self.role, Role::Candidate { .. });
-        if self.is_a_witness() && !stands && self.configuration().votes(from) {
+        if self.is_stand_in() && !stands && self.configuration().votes(from) {
             self.deadline = self.deadline.min(now);
         }
     }
 
-    /// A witness that leads hands over as soon as it can. If it feeds no voter after some time, another may be able to.
+    /// A stand-in that leads hands over as soon as it can. If it feeds no voter after some time, another may be able to.
     pub(crate) fn pass_on(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        let Some(leader) = self.leads().filter(|it| self.is_a_witness() && it.handover.is_none())
+        let Some(leader) = self.leads().filter(|it| self.is_stand_in() && it.handover.is_none())
         else {
             return;
         };

@@ -96,6 +96,7 @@ impl Links {
         if let Some(older) = self.inbound.borrow_mut().insert(from, Rc::clone(&ends)) {
             older.notify_one();
         }
+        self.to(from).inspect(|link| link.is_back.notify_one());
         ends
     }
 

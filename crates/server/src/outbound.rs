@@ -23,6 +23,8 @@ pub(crate) struct Outbound {
     pub(crate) node: NodeId,
     /// Wakes the link's task: bytes wait that the socket did not take, or the link broke.
     pub(crate) changed: Notify,
+    /// Ends the pause between two attempts to reach the peer: it has dialed this node.
+    pub(crate) is_back: Notify,
     socket: RefCell<Option<Rc<Writing>>>,
     outbox: RefCell<Outbox>,
     dirty: Cell<bool>,
@@ -36,6 +38,7 @@ impl Outbound {
         Outbound {
             node,
             changed: Notify::new(),
+            is_back: Notify::new(),
             socket: RefCell::default(),
             outbox: RefCell::new(Outbox::keeping(KEEP)),
             dirty: Cell::new(false),

@@ -78,7 +78,8 @@ impl From<io::Error> for LinkError {
     }
 }
 
-/// Keeps a link to a peer for ever: dial, greet, send; on failure wait with backoff and jitter.
+/// Keeps a link to a peer for ever: dial, greet, send; on failure wait with backoff and jitter. One that could not be
+/// reached is dialed as soon as it dials: if it has forgotten a promise, it must hear so while it is on probation.
 pub(crate) async fn dial(
     address: String,
     (to, dismissed): (Rc<Outbound>, Rc<Notify>),
@@ -89,7 +90,9 @@ pub(crate) async fn dial(
     let mut pause = FIRST_PAUSE;
     let mut last_said = String::new();
     loop {
-        let ended = match connect(peer, &address, &identity, tls.as_deref()).await {
+        let connected = connect(peer, &address, &identity, tls.as_deref()).await;
+        let is_away = matches!(connected, Err(LinkError::Io(_) | LinkError::Timeout));
+        let ended = match connected {
             Ok(stream) => {
                 tracing::info!(%peer, address, "link up");
                 let up = tokio::time::Instant::now();
@@ -117,7 +120,10 @@ pub(crate) async fn dial(
             }
             last_said = said;
         }
-        tokio::time::sleep(rng.span(pause / 2, pause)).await;
+        tokio::select! {
+            () = tokio::time::sleep(rng.span(pause / 2, pause)) => {}
+            () = to.is_back.notified(), if is_away => {}
+        }
         pause = (pause * 2).min(LONGEST_PAUSE);
     }
 }

@@ -101,6 +101,8 @@ pub enum Mutant {
     HearRestored,
     /// raft: a follower commits by an index alone whatever its log holds there.
     TrustBareCommit,
+    /// node: a node that was started again votes and acknowledges before any peer could say that it has forgotten.
+    NoProbation,
     /// node: the feature level is raised as soon as the catalog's leader speaks it.
     RaiseEarly,
     /// node: a start does not read the last record of its log.

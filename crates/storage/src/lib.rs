@@ -26,6 +26,7 @@
 //! Invariants:
 //! - A batch is never acknowledged before it, the length of its file and the file's name are synced.
 //! - Nothing is appended after a cut before whatever past it could be read as valid was erased, durably.
+//! - No sector but that of a header begins as one, whatever the records hold.
 //! - A segment is overwritten only once two durable headers say that it is not needed, so that losing the
 //!   last batch (which cannot be told from a torn one) never makes a recycled segment look damaged.
 //! - What is in memory of a table on disk goes before what the engine holds; nothing unwritten is forgotten.

@@ -173,7 +173,7 @@ impl<D: Disk> Log<D> {
         if header.first != batch.first {
             return Err(changed());
         }
-        for (at, record) in (header.first.0..).zip(Records::new(content)) {
+        for (at, record) in (header.first.0..).zip(Records::new(&content)) {
             let (group, bytes) = record.ok_or_else(changed)?;
             if Position(at) >= self.start {
                 each(Position(at), group, bytes);

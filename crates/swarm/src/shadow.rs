@@ -27,6 +27,12 @@ struct Written {
 }
 
 impl Written {
+    /// Whether these are only written once more: the older record stays until this one is durable.
+    fn ends_with(&self, entries: &[raft::Entry]) -> bool {
+        let held = self.entries.iter().rev().map(|(index, (term, _))| (*index, *term));
+        held.take(entries.len()).eq(entries.iter().rev().map(|entry| (entry.index, entry.term)))
+    }
+
     /// The entries from `first` on are gone: how many.
     fn cut(&mut self, first: u64) -> u64 {
         let mut gone = 0;
@@ -66,6 +72,7 @@ impl Shadow {
         let written = self.replicas.entry((node, *group)).or_default();
         match record {
             raft::Record::Hard { .. } => {}
+            raft::Record::Entries { entries } if written.ends_with(entries) => {}
             raft::Record::Entries { entries } => {
                 let first = entries.first().map_or(u64::MAX, |entry| entry.index);
                 self.truncated += written.cut(first);

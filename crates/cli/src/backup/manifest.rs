@@ -57,6 +57,21 @@ impl File {
 }
 
 impl Manifest {
+    /// Whether a full state of this cluster and position may follow what there is; its file is named after the position.
+    pub(crate) fn admits(&self, cluster: &str, index: u64) -> Result<(), Failure> {
+        let last = self.last();
+        if cluster != self.cluster {
+            return Err(format!("is of cluster {}, not {cluster}", self.cluster));
+        }
+        if index < last.index || index == last.index && last.kind == Kind::Full {
+            return Err(format!(
+                "reaches position {}, the keyspace is at {index} and does not go on from there: take another folder",
+                last.index
+            ));
+        }
+        Ok(())
+    }
+
     pub(crate) fn new(cluster: String, keyspace: String, contract: String) -> Manifest {
         Manifest { format: FORMAT, cluster, keyspace, contract, files: Vec::new() }
     }

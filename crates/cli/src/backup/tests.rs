@@ -128,3 +128,14 @@ fn a_moment_is_where_two_collects_agree() {
     let mut busy = (1..).map(|index| vec![(1, 1), (index, index)]);
     assert_eq!(super::moment::still(|| Ok(busy.next().unwrap())), Ok(None));
 }
+
+#[test]
+fn a_full_state_never_takes_the_name_of_another() {
+    let mut manifest = Manifest::new("dev".into(), "a".into(), String::new());
+    manifest.files.push(entry(Kind::Full, 0, 5));
+    let admitted = |manifest: &Manifest| [4, 5, 6].map(|at| manifest.admits("dev", at).is_ok());
+    assert_eq!(admitted(&manifest), [false, false, true]);
+    manifest.files.push(entry(Kind::Log, 5, 6));
+    assert_eq!(admitted(&manifest), [false, false, true]);
+    assert!(manifest.admits("another", 7).is_err());
+}

@@ -142,7 +142,7 @@ impl Node {
                 let asker = Asker { node: self.identity.node, life, number };
                 self.mark(now, number, None);
                 self.start_read(now, id, (asker, !leading), body, out);
-            } else {
+            } else if self.takes_writes(group) {
                 let op = self.gateway.ops.get_mut(&number).expect("just seen");
                 (op.appended, op.tried) = (Some(term), Some(now.mono)); // As good as appended, but not sent.
                 self.gather_write(id, body);

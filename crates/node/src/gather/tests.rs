@@ -3,7 +3,7 @@ use super::*;
 /// Whether as many writes as are under way begin a round, where one takes so many microseconds.
 fn overlaps(writes: u64, micros: u64) -> bool {
     let rounds = Rounds {
-        under_way: [(writes, Instant(0))].into(),
+        under_way: [(writes, Instant(0), 0)].into(),
         shortest: Some(Duration::from_micros(micros)),
         ..Rounds::default()
     };

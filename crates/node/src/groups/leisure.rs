@@ -79,12 +79,10 @@ impl Node {
     /// Whether the committed entries of a group may take their time.
     pub(super) fn has_leisure(&self, now: Now, id: GroupId) -> bool {
         let Some(group) = self.groups.get(&id) else { return false };
-        // As if all were like the first: each slice looks anew.
-        let each = group.queue.front().map_or(0, |first| ENTRY + first.bytes());
         self.leisure.from <= now.mono
             && !self.leisure.is_stopping
             && !group.raft.is_leading()
-            && each.saturating_mul(group.queue.len()) <= BEHIND
+            && group.queue.bytes() + ENTRY * group.queue.len() <= BEHIND
             && id != CATALOG_GROUP // Every node routes by it.
             && !self.on_disk.contains(&id) // A long queue would be taken for a slow engine.
             && !self.is_tracked(id) // Clients wait to hear what has changed.

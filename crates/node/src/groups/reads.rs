@@ -8,7 +8,7 @@ use crate::message::GroupId;
 use crate::proposal::{Body, Item, Operation, Outcome};
 use crate::state::Node;
 use protocol::{Effects, Input};
-use stdx::{Mutant, NodeId, Now};
+use stdx::{Duration, Mutant, NodeId, Now};
 
 /// More reads of one group do not wait: who is refused asks again.
 const MOST: usize = 1 << 16;
@@ -31,7 +31,8 @@ impl Node {
             return self.answer_read(now, id, asker, outcome, out);
         }
         let planted = self.config.planted;
-        let served = self.groups.get_mut(&id);
+        let mut served = self.groups.get_mut(&id);
+        served.iter_mut().for_each(|group| group.drop_old_reads(now, self.config.request_timeout));
         let served = served.filter(|group| !group.is_quarantined() && group.reads.len() < MOST);
         let Some(group) = served else {
             self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
@@ -45,7 +46,8 @@ impl Node {
         let context = group.next_context;
         let unproven = planted.is(Mutant::ReadAtFollower).then(|| group.machine.applied());
         let proof = unproven.map_or(Proof::Wanted { here }, Proof::Index);
-        let read = PendingRead { asker, body, wall: None, seed: None, loading: None, proof };
+        let came = now.mono;
+        let read = PendingRead { asker, body, came, wall: None, seed: None, loading: None, proof };
         group.reads.insert(context, read);
         if unproven.is_some() {
             return self.run_read(now, id, context, out);
@@ -193,6 +195,15 @@ impl Node {
 }
 
 impl Group {
+    /// Whoever still waits for a read so old has asked again since. One that waits for its load is let finish.
+    fn drop_old_reads(&mut self, now: Now, patience: Duration) {
+        let old = self.reads.iter().take_while(|(_, read)| now.mono.since(read.came) > patience);
+        let old = old.filter(|(_, read)| read.loading.is_none()).map(|(number, _)| *number);
+        for number in old.collect::<Vec<_>>() {
+            self.reads.remove(&number);
+        }
+    }
+
     /// The numbers of the reads that the question of this context was about.
     fn asked_under(&self, context: u64) -> Vec<u64> {
         let before = self.reads.iter().take_while(|(number, _)| **number < context);

@@ -62,6 +62,9 @@ impl Node {
         if !self.answers(now, node) || self.alive.is_silent(node) {
             return Err("it does not answer");
         }
+        if self.alive.is_on_probation(now, node) {
+            return Err("it has just been started");
+        }
         if self.leaders.peers.get(&node).is_some_and(|(_, standing)| standing.slow) {
             return Err("it is slow, its clock is wrong or it is being stopped");
         }

@@ -343,7 +343,7 @@ impl Node {
         }
         if released && self.quorums.trim() {
             self.release_log(out);
-            self.maybe_snapshot(crate::CATALOG_GROUP, out);
+            self.maybe_snapshot(now, crate::CATALOG_GROUP, out);
         }
     }
 

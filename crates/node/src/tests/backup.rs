@@ -528,3 +528,26 @@ fn a_hold_keeps_writes_back_for_a_second_at_most_and_keys_expire_meanwhile() {
     assert!(trio.now - since < 1_400_000_000, "{} ns", trio.now - since);
     assert!(hold(&mut trio)[1] > after[0]);
 }
+
+/// Until its last part a long collection is no key, and the table looks empty.
+#[test]
+fn a_snapshot_in_the_middle_of_the_first_value_keeps_what_has_come_of_it() {
+    let mut old = Trio::with(256 << 10, roomy);
+    for field in 0..200 {
+        old.run(0, 1, &[&format!("HSET long {field} {}", "v".repeat(100))]);
+    }
+    let taken = old.backup(0, "default", |_| ()).unwrap();
+    let pieces = pieces(taken.at(taken.index).unwrap(), "default", 9);
+    let small = |n| crate::Config { snapshot_bytes: 4096, ..roomy(n) };
+    let mut trio = Trio::with(256 << 10, small);
+    trio.turns(2_000);
+    for (at, piece) in pieces.iter().enumerate() {
+        if at == pieces.len() / 2 {
+            let raft = &trio.nodes[0].0.core().groups[&DEFAULT_GROUP].raft;
+            assert!(raft.mark().index > 0, "there was no snapshot");
+            (0..3).for_each(|n| _ = trio.restart_on(n, small(n as u64 + 1), |disk, _| disk));
+        }
+        assert!(matches!(trio.call(0, 2, piece.clone()), Reply::Int(_)), "piece {at}");
+    }
+    assert_eq!(trio.run(1, 1, &["HLEN long"]), ":200");
+}

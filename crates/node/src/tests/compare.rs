@@ -3,6 +3,7 @@
 use super::{Trio, config, on_disk};
 use crate::compare::PERIOD;
 use crate::message::Content;
+use crate::proposal::Operation;
 use crate::{CATALOG_GROUP, Config, DEFAULT_GROUP, Event, GroupId, Machine};
 use stdx::{Mutant, NodeId, Planted};
 
@@ -227,25 +228,51 @@ fn a_replica_in_quarantine_writes_no_snapshot_of_its_own_to_the_end() {
     assert_eq!(trio.run(n, 1, &["SET b 2", "GET b"]), "+OK $1 2");
 }
 
-#[test]
-fn a_replica_in_quarantine_does_not_take_over() {
+/// Node 1 leads. Node 2 is in quarantine, and stays there: it asks for the state in vain.
+fn in_quarantine() -> Trio {
     let mut trio = Trio::with(256 << 10, plant(2, Mutant::SkipCommand));
     assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
     writes(&mut trio, 40);
-    let term = |trio: &Trio| trio.nodes[0].0.core().group(DEFAULT_GROUP).unwrap().raft.term();
-    // It asks in vain for the state to be rebuilt from.
-    let pass = |trio: &mut Trio, millis| {
-        for _ in 0..millis {
-            trio.mail
-                .retain(|(from, _, it)| from.0 != 2 || !matches!(it.content, Content::Read { .. }));
-            trio.turn();
-        }
-    };
-    pass(&mut trio, PERIOD.as_millis() + 1_000);
+    trio.loses = |it| matches!(it, Content::Read { body, .. } if matches!(body.operation, Operation::Export(_)));
+    trio.period();
     assert_eq!((trio.told(1, DIVERGED), trio.told(1, REBUILT)), (1, 0));
+    trio
+}
+
+/// It votes for nobody then, so it must lead until the other has its log.
+#[test]
+fn a_replica_in_quarantine_with_the_longest_log_passes_it_on() {
+    let mut trio = in_quarantine();
+    trio.cut = Some(NodeId(3));
+    assert_eq!(trio.run(0, 1, &["SET last 1"]), "+OK");
+    trio.cut = Some(NodeId(1));
+    assert_eq!(trio.run(2, 1, &["GET last", "INCR last"]), "$1 1 :2");
+    assert_eq!((trio.leaders(DEFAULT_GROUP).last(), trio.told(1, REBUILT)), (Some(&2), 0));
+}
+
+/// More is written while it fetches the state than a log otherwise holds in memory.
+#[test]
+fn a_replica_is_rebuilt_under_load() {
+    let plant = plant(2, Mutant::SkipCommand);
+    let small = |n| Config { snapshot_bytes: 32 << 10, chunk_bytes: 20, ..plant(n) };
+    let mut trio = Trio::with(256 << 10, small);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    writes(&mut trio, 100);
+    while trio.told(1, DIVERGED) == 0 {
+        trio.turn();
+    }
+    let set = format!("SET busy {}", "v".repeat(4_000));
+    let sets = (0..500).find(|_| trio.run(0, 1, &[&set]) == "+OK" && trio.told(1, REBUILT) == 1);
+    assert!(sets.is_some_and(|sets| sets > 16), "rebuilt after {sets:?} writes");
+}
+
+#[test]
+fn a_replica_in_quarantine_does_not_take_over() {
+    let mut trio = in_quarantine();
+    let term = |trio: &Trio| trio.nodes[0].0.core().group(DEFAULT_GROUP).unwrap().raft.term();
     let before = term(&trio);
     trio.commands(2, 1, &["KEYSPACE LEADER default TO 2"]);
-    pass(&mut trio, 1_500);
+    trio.turns(1_500);
     let (_, _, said) = trio.replies.last().unwrap();
     assert!(said.ends_with("it was asked to take over, in vain; node 1 does"), "{said}");
     assert_eq!(term(&trio), before);

@@ -203,6 +203,38 @@ fn a_copy_of_a_disk_is_refused_and_stops() {
     }
 }
 
+/// A leader sleeps through its own end, and is asked beside a copy. The only node that knows better is heard late,
+/// but within an election timeout.
+fn read_beside_a_copy(planted: Planted) -> String {
+    let mut cluster = leaders::Cluster::new(3, move |n| Config { planted, ..config(n) });
+    cluster.does("SET a old");
+    cluster.pass(3_000);
+    let deposed = cluster.leaders()[&DEFAULT_GROUP];
+    let (copied, knows) = ((deposed + 1) % 3, (deposed + 2) % 3);
+    let copy = cluster.nodes[copied].as_ref().unwrap().1.disk().clone();
+    let asleep = cluster.nodes[deposed].take();
+    assert_eq!(cluster.says_at(knows, "SET a new"), "+OK");
+    cluster.crash(copied);
+    (cluster.nodes[deposed], cluster.down[copied]) = (asleep, Some(copy));
+    let side = |nodes: &[usize]| nodes.iter().map(|n| NodeId(*n as u64 + 1)).collect();
+    cluster.sides = vec![side(&[deposed, copied]), side(&[knows])];
+    cluster.start(copied);
+    cluster.heard[deposed].clear();
+    cluster.ask(deposed, "GET a");
+    cluster.pass(200);
+    cluster.sides.clear();
+    cluster.pass(95);
+    assert!(cluster.told.iter().any(|told| matches!(told, (n, Output::Stop(_)) if *n == copied)));
+    cluster.pass(3_000);
+    cluster.heard[deposed].replace("\r\n", " ")
+}
+
+#[test]
+fn a_copy_and_a_deposed_leader_are_no_majority() {
+    assert_eq!(read_beside_a_copy(Planted::NONE), "$3 new ");
+    assert_eq!(read_beside_a_copy(Planted::one(Mutant::NoProbation)), "$3 old ");
+}
+
 /// The copy is as old as the last stop of its node: both begin where the same log ended.
 #[test]
 fn a_copy_made_between_two_lives_is_refused() {

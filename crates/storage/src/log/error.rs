@@ -56,7 +56,7 @@ impl fmt::Display for LogError {
             ),
             LogError::Newer { file, offset, version } => write!(
                 f,
-                "log: {file} at offset {offset} has format version {version}, expected 1: \
+                "log: {file} at offset {offset} has format version {version}, expected 1 or 2: \
                  a newer atoll wrote it"
             ),
             LogError::Stopped => write!(f, "log: stopped after an earlier error"),

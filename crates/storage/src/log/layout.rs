@@ -3,7 +3,7 @@
 //! | offset | bytes | field |
 //! | --- | --- | --- |
 //! | 0 | 8 | magic `ATOLLWAL` |
-//! | 8 | 2 | format version, 1 |
+//! | 8 | 2 | format version: 1, or 2 if the content is masked |
 //! | 10 | 2 | zero |
 //! | 12 | 4 | CRC-32C of the header, this field taken as zero |
 //! | 16 | 4 | CRC-32C of segment sequence, offset and content |
@@ -18,15 +18,21 @@
 //! | 72 | 8 | oldest position still needed when this was written |
 //! | 80 | 8 | groups: a mask of group tags modulo 64 |
 //! | 88 | 8 | position of the first record of the batch before this one |
-//! | 96 | 8 | its groups |
+//! | 96 | 8 | its groups; in version 2 the mask, and its groups may be any |
 //! | 104 | | content: per record its group (8), length (4) and bytes; zeros up to the next sector |
 //!
 //! All little-endian. The slot is checked against the file's name, so that a write that went to the wrong
 //! file is never taken for one that belongs there; the slot before names the file when all of it is lost; the batch
 //! before is described once more, so that a lost header does not leave every group under suspicion.
+//!
+//! **Only a header's sector begins with the magic.** Recovery looks for headers in every sector of a torn batch and of
+//! what a recycled file holds from before, and clients choose those bytes. If a sector of a content would begin so,
+//! the first eight bytes of all its sectors are XORed with a mask under which none does. Checksums are of what is on disk.
 
 use super::{GroupMask, LogError};
 use crate::{crc32c, crc32c_append};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 use stdx::Position;
 use wire::Batch;
 
@@ -34,7 +40,8 @@ use wire::Batch;
 pub(crate) const SECTOR: u64 = 512;
 pub(crate) const HEADER: usize = 104;
 const MAGIC: [u8; 8] = *b"ATOLLWAL";
-const VERSION: u16 = 1;
+const PLAIN: u16 = 1;
+const MASKED: u16 = 2;
 const RECORD_HEAD: usize = 12;
 
 /// What stands before each batch.
@@ -52,6 +59,8 @@ pub(crate) struct Header {
     pub(crate) start: Position,
     pub(crate) groups: GroupMask,
     pub(crate) before: Before,
+    /// 0 if the content is plain.
+    mask: u64,
 }
 
 /// What a header says of the batch before it.
@@ -87,7 +96,9 @@ impl Header {
     fn encode(&self, out: &mut Vec<u8>) {
         let at = out.len();
         out.extend_from_slice(&MAGIC);
-        out.extend_from_slice(&VERSION.to_le_bytes());
+        let (version, last) =
+            if self.mask == 0 { (PLAIN, self.before.groups.0) } else { (MASKED, self.mask) };
+        out.extend_from_slice(&version.to_le_bytes());
         out.extend_from_slice(&[0; 6]);
         out.extend_from_slice(&self.content_crc.to_le_bytes());
         out.extend_from_slice(&self.count.to_le_bytes());
@@ -99,7 +110,7 @@ impl Header {
             out.extend_from_slice(&field.to_le_bytes());
         }
         out.extend_from_slice(&self.before.first.0.to_le_bytes());
-        out.extend_from_slice(&self.before.groups.0.to_le_bytes());
+        out.extend_from_slice(&last.to_le_bytes());
         assert_eq!(out.len() - at, HEADER, "the header's size is fixed");
         let crc = crc32c(&out[at..]);
         out[at + 12..at + 16].copy_from_slice(&crc.to_le_bytes());
@@ -117,10 +128,12 @@ impl Header {
             return Parsed::Nothing;
         }
         let version = u16::from_le_bytes([bytes[8], bytes[9]]);
-        if version != VERSION {
-            return Parsed::Newer(version);
+        let mut header = Header::fields(bytes);
+        match version {
+            PLAIN => {}
+            MASKED => (header.mask, header.before.groups) = (u64_at(bytes, 96), GroupMask::ALL),
+            _ => return Parsed::Newer(version),
         }
-        let header = Header::fields(bytes);
         let sane = header.start <= header.durable
             && header.durable <= header.first
             && header.first.0.checked_add(u64::from(header.count)).is_some()
@@ -147,6 +160,7 @@ impl Header {
                 first: Position(u64_at(bytes, 88)),
                 groups: GroupMask(u64_at(bytes, 96)),
             },
+            mask: 0,
         }
     }
 
@@ -163,12 +177,42 @@ impl Header {
         signs.iter().filter(|sign| **sign).count() >= 2
     }
 
-    /// Whether `content` is what this header was written with.
-    pub(crate) fn matches(&self, content: &[u8]) -> bool {
-        content.len() as u64 == self.content_len
-            && content_crc(self.segment, self.offset, content) == self.content_crc
-            && Records::new(content).try_fold(0u32, |n, record| record.map(|_| n + 1))
-                == Some(self.count)
+    /// The content of the batch that `bytes` begin with, if it is what this header was written with.
+    pub(crate) fn content<'a>(&self, bytes: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+        let stored = bytes[HEADER..].get(..usize::try_from(self.content_len).ok()?)?;
+        if content_crc(self.segment, self.offset, stored) != self.content_crc {
+            return None;
+        }
+        let mut content = Cow::Borrowed(stored);
+        if self.mask != 0 {
+            toggle(content.to_mut(), self.mask);
+        }
+        let count = Records::new(&content).try_fold(0u32, |n, record| record.map(|_| n + 1));
+        (count == Some(self.count)).then_some(content)
+    }
+}
+
+/// Where sectors begin in a content of so many bytes, if it has room for the magic there.
+fn sectors(len: usize) -> impl Iterator<Item = usize> + Clone {
+    (SECTOR as usize - HEADER..len.saturating_sub(MAGIC.len() - 1)).step_by(SECTOR as usize)
+}
+
+/// The lowest mask under which no sector of `content` begins with the magic. Each rules out one.
+fn mask_for(content: &[u8]) -> u64 {
+    let ruled_out =
+        sectors(content.len()).map(|at| u64_at(content, at) ^ u64::from_le_bytes(MAGIC));
+    if ruled_out.clone().all(|mask| mask != 0) {
+        return 0;
+    }
+    let ruled_out: BTreeSet<u64> = ruled_out.collect();
+    (1..).find(|mask| !ruled_out.contains(mask)).expect("more masks than sectors")
+}
+
+/// Puts a mask on, or takes it off.
+fn toggle(content: &mut [u8], mask: u64) {
+    for at in sectors(content.len()) {
+        let head = u64_at(content, at) ^ mask;
+        content[at..at + MAGIC.len()].copy_from_slice(&head.to_le_bytes());
     }
 }
 
@@ -220,6 +264,10 @@ pub(crate) fn encode(batch: &Batch, place: Place, out: &mut Vec<u8>) -> Result<B
     }
     let count = u32::try_from(batch.len())
         .map_err(|_| LogError::TooLarge { position: batch.first(), len: batch.len() })?;
+    let mask = mask_for(&out[start + HEADER..]);
+    if mask != 0 {
+        toggle(&mut out[start + HEADER..], mask);
+    }
     let header = Header {
         content_crc: content_crc(place.segment, place.offset, &out[start + HEADER..]),
         count,
@@ -233,6 +281,7 @@ pub(crate) fn encode(batch: &Batch, place: Place, out: &mut Vec<u8>) -> Result<B
         start: place.start,
         groups,
         before: place.before,
+        mask,
     };
     let mut head = Vec::with_capacity(HEADER);
     header.encode(&mut head);

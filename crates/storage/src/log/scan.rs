@@ -3,6 +3,7 @@
 use super::layout::{HEADER, Header, Parsed, SECTOR};
 use super::{LogError, slots};
 use crate::{Disk, DiskError};
+use std::borrow::Cow;
 
 /// How much of a file is read at once.
 const WINDOW: u64 = 1 << 20;
@@ -24,19 +25,12 @@ pub(super) struct File {
 }
 
 /// Header and content of the batch that `bytes` begin with, if both verify.
-pub(super) fn batch_of(bytes: &[u8]) -> Option<(Header, &[u8])> {
+pub(super) fn batch_of(bytes: &[u8]) -> Option<(Header, Cow<'_, [u8]>)> {
     let Parsed::Header(header) = Header::parse(bytes) else {
         return None;
     };
-    let content = content_of(&header, bytes)?;
+    let content = header.content(bytes)?;
     Some((header, content))
-}
-
-/// The content of the batch that `bytes` begin with, whose header is known, if it verifies.
-fn content_of<'a>(header: &Header, bytes: &'a [u8]) -> Option<&'a [u8]> {
-    let len = usize::try_from(header.content_len).ok()?;
-    let content = bytes[HEADER..].get(..len)?;
-    header.matches(content).then_some(content)
 }
 
 /// A stretch of a file in memory.
@@ -100,7 +94,7 @@ fn scan<D: Disk>(window: &mut Window<'_, D>, slot: u32) -> Result<Vec<Found>, Lo
             }
         };
         let fits = header.span() <= window.len - offset;
-        let whole = fits && content_of(&header, window.get(offset, header.span())?).is_some();
+        let whole = fits && header.content(window.get(offset, header.span())?).is_some();
         // A batch that is not whole may be an old one with newer ones written over its content.
         offset += if whole { header.span() } else { SECTOR };
         found.push(Found { header, whole });

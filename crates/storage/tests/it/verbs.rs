@@ -210,13 +210,59 @@ fn a_log_of_a_newer_version_is_refused_not_cut() {
     let mut disk = log.into_disk();
     let mut header = [0; 104];
     disk.read_at("wal-000001", 0, &mut header).unwrap();
-    header[8] = 2;
+    header[8] = 3;
     header[12..16].fill(0);
     let crc = storage::crc32c(&header);
     header[12..16].copy_from_slice(&crc.to_le_bytes());
     disk.write_at("wal-000001", 0, &header).unwrap();
     let why = Log::open(disk, config(4096)).unwrap_err();
-    assert_eq!(why, LogError::Newer { file: "wal-000001".into(), offset: 0, version: 2 });
+    assert_eq!(why, LogError::Newer { file: "wal-000001".into(), offset: 0, version: 3 });
+}
+
+/// A header of some version that says it stands at `offset` of the first file, in a segment later than any.
+fn forged(version: u8, offset: u64) -> Vec<u8> {
+    let mut log = Log::open(SimDisk::new(), config(4096)).unwrap().0;
+    append(&mut log, &mut Prng::new(1), 10);
+    let mut sector = vec![0; 512];
+    log.disk_mut().read_at("wal-000001", 0, &mut sector).unwrap();
+    sector[8] = version;
+    sector[12..16].fill(0);
+    sector[24..32].copy_from_slice(&1_000_u64.to_le_bytes());
+    sector[32..40].copy_from_slice(&offset.to_le_bytes());
+    let crc = storage::crc32c(&sector[..104]);
+    sector[12..16].copy_from_slice(&crc.to_le_bytes());
+    sector
+}
+
+/// Recovery looks at each sector of a torn batch, and of what a recycled file holds from before. Clients say what is
+/// in them.
+#[test]
+fn a_record_never_passes_for_a_header() {
+    for version in [1, 2, 3] {
+        let mut log = Log::open(SimDisk::new(), config(4096)).unwrap().0;
+        let mut all = append(&mut log, &mut Prng::new(1), 10);
+        log.sync().unwrap();
+        let mut hostile = Batch::new(log.next());
+        hostile.push(7, |out| {
+            out.extend([0; 512 - 104 - 12]);
+            out.extend(forged(version, 1024));
+            // And what would be one behind the lowest masks.
+            for (mask, offset) in [(1, 1536), (2, 2048)] {
+                let sector = forged(version, offset);
+                out.push(sector[0] ^ mask);
+                out.extend(&sector[1..]);
+            }
+        });
+        log.append(&hostile).unwrap();
+        log.sync().unwrap();
+        let (mut torn, mut header) = (log.disk().clone(), [0; 104]);
+        torn.read_at("wal-000001", 512, &mut header).unwrap();
+        assert_eq!((header[8], header[96]), (2, 3), "version and mask");
+        torn.write_at("wal-000001", 512, &[0; 512]).unwrap();
+        assert_eq!(open(torn, config(4096)).unwrap().2, all);
+        all.extend(records_of(&hostile));
+        assert_eq!(open(log.into_disk(), config(4096)).unwrap().2, all);
+    }
 }
 
 #[test]

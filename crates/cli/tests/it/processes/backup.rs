@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, Process};
 use crate::resp::{Client, text};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use wire::resp::Reply;
 
@@ -115,6 +116,29 @@ fn backup_and_restore() {
     assert!(!done && said.contains("full-") && said.contains("offset"), "{said}");
 }
 
+/// A cluster of the same name, with another log: a file of its state might bear the name of one that is there.
+#[test]
+fn a_run_that_is_refused_leaves_the_backup_as_it_was() {
+    let (_guard, dir) = folder();
+    let files = || {
+        let paths = std::fs::read_dir(&dir).expect("there").flatten().map(|it| it.path());
+        paths.map(|path| (path.clone(), std::fs::read(path).ok())).collect::<BTreeMap<_, _>>()
+    };
+    let (first, other) = (Cluster::start(""), Cluster::start(""));
+    let write = |cluster: &Cluster, times: usize| {
+        let mut client = cluster.client(1);
+        assert_eq!(client.text("KEYSPACE CREATE account"), "OK");
+        (0..times).for_each(|_| while client.text("SET account:1 x") != "OK" {});
+    };
+    write(&first, 20);
+    write(&other, 1);
+    assert!(backup(&first, 1, &dir).0);
+    let before = files();
+    let (done, said) = backup(&other, 1, &dir);
+    assert!(!done && said.contains("take another folder"), "{said}");
+    assert_eq!(files(), before);
+}
+
 /// Each key is in one part: a backup waits for keys that are changing hands, and is refused where they began meanwhile.
 #[test]
 fn a_backup_beside_a_split_is_whole_or_none() {
@@ -191,7 +215,17 @@ fn partitions_are_backed_up_as_of_one_moment() {
     (1..).take_while(|_| backup.is_running()).for_each(count);
     assert!(backup.ended().success(), "{}", backup.last_words());
 
+    // With the last partition damaged, not even the first is begun.
     let new = Cluster::start("");
+    let files = std::fs::read_dir(dir.join("0003")).expect("there").flatten().map(|it| it.path());
+    let full = files.filter(|path| path.extension().is_some()).min().expect("a full state");
+    let bytes = std::fs::read(&full).expect("there");
+    std::fs::write(&full, &bytes[..bytes.len() - 1]).expect("writable");
+    let (done, said) = restore(&new, 1, &dir, &[]);
+    assert!(!done && said.contains("0003"), "{said}");
+    assert!(new.client(1).text("KEYSPACE SHOW account").contains("no such keyspace"));
+    std::fs::write(&full, bytes).expect("writable");
+
     let (done, said) = restore(&new, 1, &dir, &[]);
     assert!(done, "{said}");
     let mut client = new.client(1);
