@@ -221,6 +221,11 @@ impl Db {
         self.due_keys(now_ms).count()
     }
 
+    /// The same, but no more than `most` are counted.
+    pub fn due_upto(&self, now_ms: u64, most: usize) -> usize {
+        self.due_keys(now_ms).take(most).count()
+    }
+
     /// The stored keys that are due at `now_ms`, in the order in which they are removed.
     pub(crate) fn due_keys(&self, now_ms: u64) -> impl Iterator<Item = &Bytes> {
         self.expiries.iter().take_while(move |(at, _)| *at <= now_ms).map(|(_, key)| key)

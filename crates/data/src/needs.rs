@@ -51,7 +51,8 @@ impl Db {
     ) -> Result<(), u64> {
         // Of the keys that a scan meets, so many may be gone or due before it is executed; and the cursor it
         // answers is the next one's.
-        let passed = needs.keys.len() + self.due(now_ms) + SPARE + 1;
+        let due = if needs.stretches.is_empty() { 0 } else { self.due(now_ms) };
+        let passed = needs.keys.len() + due + SPARE + 1;
         let len = self.len();
         let named = needs.keys.len();
         needs.stretches.retain_mut(|stretch| {

@@ -78,7 +78,7 @@ impl Node {
         }
         match self.groups.get(&id) {
             Some(group) if group.raft.is_leading() => {
-                if let Some(outcome) = group.machine.waited(&session) {
+                if let Some(outcome) = group.waited(&session) {
                     return self.send_answer(id, asker, outcome, out);
                 }
                 if self.takes_writes(group) {

@@ -19,7 +19,7 @@ use crate::gateway::Owner;
 use crate::group::{Group, Queue};
 use crate::machine::Machine;
 use crate::message::{Content, GroupId};
-use crate::proposal::{Operation, Outcome};
+use crate::proposal::{Operation, Outcome, Session};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
@@ -200,7 +200,6 @@ impl Node {
         self.census.unsettled.insert(id);
         if !core::mem::replace(&mut group.compared.quarantined, true) {
             let keyspace = group.info.keyspace.name.clone();
-            group.raft.set_unfit(true);
             Node::event(out, Event::Diverged { keyspace, index });
         }
         self.rebuild(now, id, out);
@@ -292,7 +291,6 @@ impl Node {
         (group.paused, group.view, group.staging) = (None, None, None);
         group.reads.values_mut().for_each(|read| read.loading = None);
         group.compared.quarantined = false;
-        group.raft.set_unfit(false);
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
         self.weigh(id);
@@ -312,6 +310,11 @@ impl Compared {
 }
 
 impl Group {
+    /// What is known of a request that waits or has waited, if this replica is to be believed.
+    pub(crate) fn waited(&self, session: &Session) -> Option<Outcome> {
+        self.machine.waited(session).filter(|_| !self.is_quarantined())
+    }
+
     /// Whether it fetches a state. It will go on from its own log, wherever that state ends.
     pub(crate) fn is_being_rebuilt(&self) -> bool {
         self.compared.rebuild.is_some()

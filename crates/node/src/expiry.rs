@@ -1,5 +1,6 @@
 //! Keys that expire: time moves in a group by entries only, so a leader commits it when a key is due.
 
+use crate::machine::EXPIRE_PER_ENTRY;
 use crate::message::GroupId;
 use crate::proposal::{Body, Operation, Outcome};
 use crate::state::{Node, Timer};
@@ -8,8 +9,10 @@ use stdx::{Duration, Now};
 
 /// An overdue key waits at least this long for the next tick, so that a burst of them shares one.
 const EXPIRY_PAUSE: Duration = Duration::from_millis(100);
-/// As does one whose client has waited long enough for an element.
+/// As does one whose client has waited long enough for an element, and keys that entries so far have left over.
 const TIMEOUT_PAUSE: Duration = Duration::from_millis(5);
+/// An entry removes a few keys and may bring a thousand, so up to so many ticks go together.
+const TICKS: usize = 256;
 
 impl Node {
     /// Commits the time, unless a tick is on its way. If this replica no longer leads, the reads that wait
@@ -18,11 +21,14 @@ impl Node {
         if self.groups[&id].tick.is_some() {
             return;
         }
+        let keys = self.groups[&id].machine.keys();
+        let due = keys.map_or(0, |it| it.db.due_upto(now.wall.millis(), TICKS * EXPIRE_PER_ENTRY));
+        let ticks = due.div_ceil(EXPIRE_PER_ENTRY).max(1);
         let body = Body { session: None, epoch: 0, operation: Operation::Tick };
-        let proposed = self.propose(now, id, vec![body], out);
+        let proposed = self.propose(now, id, vec![body; ticks], out);
         let group = self.groups.get_mut(&id).expect("just seen");
         match proposed {
-            Ok(index) => group.tick = Some(index),
+            Ok(_) => group.tick = Some(group.raft.last_index()),
             Err(leader) => {
                 for read in core::mem::take(&mut group.reads).values() {
                     self.answer_read(now, id, read.asker, Outcome::NotLeader(leader), out);
@@ -34,8 +40,10 @@ impl Node {
     /// Sets the timer for the next key, or client's patience, that falls due in a group led here.
     pub(crate) fn watch_expiry(&mut self, now: Now, id: GroupId) {
         let group = &self.groups[&id];
+        let expiry = group.machine.next_expiry();
+        let is_left_over = expiry.is_some_and(|at| at <= group.machine.time().millis());
         let dues = [
-            (group.machine.next_expiry(), EXPIRY_PAUSE),
+            (expiry, if is_left_over { TIMEOUT_PAUSE } else { EXPIRY_PAUSE }),
             (group.machine.next_timeout(), TIMEOUT_PAUSE),
         ];
         let dues = dues.into_iter().filter(|_| group.raft.is_leading());

@@ -19,6 +19,7 @@ use crate::proposal::{Body, Outcome, Session};
 use crate::state::Node;
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
+use raft::{Entry, Raft};
 use stdx::{Duration, Instant, Mutant, Now, Planted};
 
 /// So many bytes of a group wait for no other round: beside them, what a round costs by itself is little.
@@ -51,6 +52,8 @@ pub(crate) struct Rounds {
     under_way: VecDeque<(u64, Instant, usize)>,
     /// Their sum.
     bytes: usize,
+    /// Of the entries that this leader found uncommitted; the first commit of its term is theirs, too.
+    inherited: usize,
     /// What a round takes when nothing holds it up: the shortest seen, slowly forgotten.
     shortest: Option<Duration>,
     /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
@@ -58,8 +61,16 @@ pub(crate) struct Rounds {
 }
 
 impl Rounds {
+    /// When a leader has come or gone.
+    pub(crate) fn new(raft: &Raft) -> Rounds {
+        let led = raft.is_leading().then(|| raft.entries()).into_iter().flatten();
+        let open = led.filter(|entry| entry.index > raft.commit_index());
+        Rounds { inherited: open.map(Entry::bytes).sum(), ..Rounds::default() }
+    }
+
     /// What is committed up to `index` is on its way no more.
     fn committed(&mut self, now: Instant, index: u64) {
+        self.inherited = 0;
         while let Some((last, began, bytes)) = self.under_way.front()
             && *last <= index
         {
@@ -88,7 +99,8 @@ impl Node {
     pub(crate) fn takes_writes(&self, group: &Group) -> bool {
         let id = group.info.group;
         let gathered = self.gathered.0.get(&id).map_or(0, |waiting| waiting.bytes);
-        (gathered + group.rounds.bytes + group.queue.bytes()) as u64 <= self.backlog_limit(id)
+        let logged = group.rounds.inherited + group.rounds.bytes + group.queue.bytes();
+        (gathered + logged) as u64 <= self.backlog_limit(id)
     }
 
     /// Leaves a client's write to a group that is led here for the group's next round.

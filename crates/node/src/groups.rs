@@ -46,6 +46,7 @@ impl Node {
         effects.rebase(out.reached());
         // Declarations wait until every node has heard of the catalog's commits.
         group.raft.set_crowded(self.timers.len() >= CROWDED && id != CATALOG_GROUP);
+        group.raft.set_unfit(group.is_quarantined());
         group.raft.step(now, input, effects);
         group.raft.check();
         self.census.look(id, group);
@@ -134,7 +135,7 @@ impl Node {
     ) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         (group.tick, group.chosen, group.led_since) = (None, false, now.mono);
-        group.rounds = Rounds::default();
+        group.rounds = Rounds::new(&group.raft);
         group.forwarded.clear();
         if leading || leader.is_none() {
             // Its sender's transfer ended with its leadership. Not when a leader is found: its first message

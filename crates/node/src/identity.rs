@@ -47,6 +47,13 @@ pub(crate) fn probation(now: Now, life: u64, config: &Config) -> Instant {
     if is_trusted { Instant(0) } else { now.mono + config.election.0 }
 }
 
+/// About how long a `Base` is: beside thousands of idle groups they may be most of what is logged.
+pub(crate) fn weight_of_base(record: &Record) -> u64 {
+    const EACH: u64 = 48;
+    let Record::Base { replicas, .. } = record else { return 0 };
+    replicas.len() as u64 * EACH
+}
+
 /// So often peers are told where a log ends that does not move.
 const TIMES: u32 = 3;
 
@@ -77,9 +84,9 @@ pub(crate) struct Vouching {
 }
 
 impl Vouching {
-    /// Of a life that begins now.
-    pub(crate) fn new(now: Now, life: u64, config: &Config) -> Vouching {
-        Vouching { probation: probation(now, life, config), ..Vouching::default() }
+    /// The first step of a life: until now the node was reading its log, for however long, and nobody could hear it.
+    pub(crate) fn begin(&mut self, now: Now, life: u64, config: &Config) {
+        self.probation = probation(now, life, config);
     }
 
     /// Whether a peer may yet say that this node has forgotten something.
@@ -290,7 +297,9 @@ impl Node {
         if self.cluster.nodes.version() > 0 {
             out.persist(Record::Cluster(self.cluster.clone()));
         }
-        out.persist(self.base());
+        let base = self.base();
+        self.logged += weight_of_base(&base);
+        out.persist(base);
         self.base_at = before;
         if self.level > 0 {
             self.note(out);

@@ -22,7 +22,7 @@
 use crate::api::Event;
 use crate::catalog::{CATALOG_GROUP, Change, Move, Stage};
 use crate::gateway::Owner;
-use crate::group::Group;
+use crate::group::{Asker, Group};
 use crate::message::{GroupId, Replica};
 use crate::proposal::{Body, Operation, Outcome};
 use crate::state::{Node, Timer};
@@ -98,13 +98,28 @@ impl Node {
         if learnt {
             self.write_base(out);
         }
-        for id in gone {
-            self.delete_replica(now, id, out);
+        self.delete_replicas(now, &gone, out);
+    }
+
+    /// The members of these groups have agreed to do without the replicas here, and the catalog knows. One record
+    /// says so for all: it names every replica that is left.
+    pub(crate) fn delete_replicas(&mut self, now: Now, ids: &[GroupId], out: &mut Effects<Node>) {
+        if ids.is_empty() {
+            return;
+        }
+        let askers: Vec<Vec<Asker>> = ids.iter().map(|id| self.drop_replica(*id, out)).collect();
+        self.write_base(out);
+        self.release_log(out);
+        for (id, askers) in ids.iter().copied().zip(askers) {
+            for asker in askers {
+                self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
+            }
+            self.resubmit_group(now, id, out);
         }
     }
 
-    /// The members of the group have agreed to do without this replica, and the catalog knows.
-    pub(crate) fn delete_replica(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+    /// Takes a replica out of memory; who was waiting to read it.
+    fn drop_replica(&mut self, id: GroupId, out: &mut Effects<Node>) -> Vec<Asker> {
         assert_ne!(id, CATALOG_GROUP, "every node holds the catalog");
         let lost = self.damaged.remove(&id).map(|lost| lost.info);
         self.said.retain(|(said, _)| *said != id);
@@ -124,13 +139,8 @@ impl Node {
             self.moves.gone.insert(id, info.replica);
         }
         self.cleared.insert(id);
-        self.write_base(out);
-        self.release_log(out);
         Node::event(out, Event::ReplicaDeleted { keyspace: info.keyspace.name });
-        for read in reads.values() {
-            self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
-        }
-        self.resubmit_group(now, id, out);
+        reads.values().map(|read| read.asker).collect()
     }
 
     /// Whether the replica here is the one to ask who leads. Before a move has admitted it, and after one has left it

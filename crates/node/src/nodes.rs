@@ -13,7 +13,7 @@ use crate::proposal::Operation;
 use crate::state::{Node, Timer};
 use core::cmp::Ordering;
 use protocol::{Effects, Input};
-use stdx::{NodeId, NodeSet, Now};
+use stdx::{Mutant, NodeId, NodeSet, Now};
 
 /// Members of the catalog's group: who votes, and who does not.
 type Members = (NodeSet, NodeSet);
@@ -124,6 +124,14 @@ impl Node {
     pub(crate) fn drive_nodes(&mut self, now: Now, out: &mut Effects<Node>) {
         self.register(now, out);
         let again = now.mono + self.config.election.1;
+        let group = &self.groups[&CATALOG_GROUP];
+        let is_current = (group.applied_term, group.machine.applied())
+            == (group.raft.term(), group.raft.commit_index());
+        if group.raft.is_leading() && !is_current && !self.config.planted.is(Mutant::StewardTooSoon)
+        {
+            // Its register may be one of long ago, without nodes that have joined since.
+            return self.timers.set(Timer::Nodes, Some(again));
+        }
         let (next, done) = self.next_members(now);
         let register = self.catalog().register();
         let restful = register.leaving().next().is_none() && !register.is_balancing();
@@ -218,7 +226,9 @@ impl Node {
         // Fewer vote only when those who leave are empty: until then the cluster is as large as it was, and may lose as
         // many.
         let holds = |node| current.voters.contains(node) && self.catalog().holds_any(node);
-        if voters.len() < current.voters.len() && register.leaving().any(holds) {
+        let waits = voters.len() < current.voters.len() && register.leaving().any(holds);
+        // Who is to vote learns first.
+        if waits || voters.iter().any(|node| !current.contains(node)) {
             voters = current.voters.clone();
         }
         let next = members(voters);

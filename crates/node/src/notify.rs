@@ -43,7 +43,8 @@ impl Group {
         wants: Wants,
         planted: Planted,
     ) -> (Outcome, Heard) {
-        let own = self.raft.is_leading() && self.raft.term() == entry.term;
+        let own =
+            self.raft.is_leading() && self.raft.term() == entry.term && !self.is_quarantined();
         let tells = wants.notified && (own || planted.is(Mutant::AllTell));
         if let Some(keys) = self.machine.keys_mut() {
             keys.db.listen(tells || wants.tracked);

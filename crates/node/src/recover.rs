@@ -10,7 +10,7 @@ use crate::contract::{Contract, TableKind};
 use crate::gateway::Gateway;
 use crate::gather::Gathered;
 use crate::group::Group;
-use crate::identity::{Known, Vouching};
+use crate::identity::Known;
 use crate::invitation::Cluster;
 use crate::machine::Machine;
 use crate::message::{GroupId, Identity, Lost, Record, Replica, tag};
@@ -66,7 +66,6 @@ pub(crate) fn rebuild(
     let Sorted { found, moves, base_at, logged, orphans, quorums } = sorted;
     let others = Others::of(outline);
     let base_at = others.oldest(base_at);
-    let vouching = Vouching::new(now, identity.life, &config);
     let mut node = Node {
         config,
         identity,
@@ -74,7 +73,7 @@ pub(crate) fn rebuild(
         peers: others.peers,
         refused: Default::default(),
         outlived: Default::default(),
-        vouching,
+        vouching: Default::default(),
         level: others.level,
         stopped: false,
         groups: Default::default(),

@@ -10,6 +10,8 @@
 //! is: a key that had expired there does not come back here.
 
 use crate::machine::Keys;
+use crate::proposal::Outcome;
+use data::Part;
 use stdx::{Bytes, Mutant, Planted, WallClock};
 use wire::resp::Reply;
 use wire::{wire_enum, wire_struct};
@@ -66,6 +68,10 @@ fn refused(text: impl core::fmt::Display) -> Reply {
     Reply::err(format!("ERR restore: {text}"))
 }
 
+fn unreadable(seq: u64, error: wire::WireError) -> Reply {
+    refused(format_args!("chunk {seq}: {error}"))
+}
+
 impl Keys {
     /// Whether only a part of a backup is here.
     pub(crate) fn is_partial(&self, planted: Planted) -> bool {
@@ -91,9 +97,11 @@ impl Keys {
             Load::Chunk { backup, seq, time: then, fences, bytes } => {
                 self.turn(*backup, *seq).and_then(|mine| {
                     if mine {
-                        *time = (*time).max(*then);
+                        let read = data::entries(bytes).and_then(Iterator::collect);
+                        let parts = read.map_err(|error| unreadable(*seq, error))?;
                         fences.iter().for_each(|(name, epoch)| self.fence(name, *epoch));
-                        self.add(index, (*backup, *seq), bytes)?;
+                        self.add(index, (*backup, *seq), parts)?;
+                        *time = (*time).max(*then);
                     }
                     Ok(())
                 })
@@ -140,10 +148,12 @@ impl Keys {
         }
     }
 
-    fn add(&mut self, index: u64, (backup, seq): (u64, u64), bytes: &Bytes) -> Result<(), Reply> {
-        let unreadable = |error: wire::WireError| refused(format_args!("chunk {seq}: {error}"));
-        let read = data::entries(bytes).map_err(unreadable)?;
-        let parts: Vec<_> = read.collect::<Result<_, _>>().map_err(unreadable)?;
+    fn add(
+        &mut self,
+        index: u64,
+        (backup, seq): (u64, u64),
+        parts: Vec<Part>,
+    ) -> Result<(), Reply> {
         // A refused declaration leaves its fence too: then this is stricter than it need be.
         let mut named = parts.iter().filter_map(|part| crate::contract::keyspace_of(&part.key));
         if let Some(name) = named.find(|name| self.fences.has(name)) {
@@ -153,8 +163,9 @@ impl Keys {
         }
         // A chunk that cannot be added whole is never passed by: the restore stays unfinished.
         self.loading = Some(Loading { backup, next: seq, whole: false });
+        self.waiters.end_all(&Outcome::Done(vec![partial()])); // What they wait for may come, and nobody serve them.
         for part in parts {
-            self.db.adopt(part, index).map_err(unreadable)?;
+            self.db.adopt(part, index).map_err(|error| unreadable(seq, error))?;
         }
         self.loading = Some(Loading { backup, next: seq + 1, whole: false });
         Ok(())

@@ -366,11 +366,12 @@ impl Node {
         if group.raft.is_witness(to) {
             return self.send_mark(now, id, (to, transfer), out);
         }
-        if self.must_wait(now, id, (to, transfer, seq)) {
-            return;
-        }
+        let waits = self.must_wait(now, id, (to, transfer, seq));
         let group = self.groups.get_mut(&id).expect("just seen");
-        if group.is_quarantined() {
+        if waits && group.view.as_deref().is_some_and(|view| view.purpose == purpose) {
+            group.raft.excuse_transfer(to);
+        }
+        if waits || group.is_quarantined() {
             return;
         }
         match group.view.as_deref() {

@@ -28,6 +28,9 @@ impl Protocol for Node {
         if self.stopped {
             return;
         }
+        if self.steps == 0 {
+            self.vouching.begin(now, self.identity.life, &self.config);
+        }
         self.steps += 1;
         self.leisure.note(now, &input);
         match input {

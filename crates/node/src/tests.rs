@@ -24,6 +24,7 @@ mod explain;
 mod full;
 mod functions;
 mod golden;
+mod greedy;
 mod groups;
 mod handovers;
 mod hostile;

@@ -178,8 +178,20 @@ impl Rights {
 
     fn may_script(&self) -> bool {
         let mut called = data::table().filter(|it| !it.is_gateway() && !it.has("noscript"));
-        let all = |one: &KeyPattern| one.read && one.write && *one.pattern == *b"*";
-        self.keys.iter().any(all) && called.all(|spec| self.may_run(spec, b""))
+        self.may_touch_all() && called.all(|spec| self.may_run(spec, b""))
+    }
+
+    fn may_touch_all(&self) -> bool {
+        self.keys.iter().any(|one| one.read && one.write && *one.pattern == *b"*")
+    }
+
+    /// Of ATOLL, some subcommands read or write keys that they do not name.
+    fn may_reach(&self, args: &Args) -> bool {
+        let is_beaten = args.is(1, "beaten");
+        if args.is(1, "restore") || is_beaten && args.is(3, "replay") {
+            return self.may_touch_all();
+        }
+        !(is_beaten || args.is(1, "backup")) || self.may_read_all()
     }
 
     fn may_read_all(&self) -> bool {
@@ -206,6 +218,9 @@ impl Rights {
             if !self.may_touch(args.get(index), flags) {
                 return Err(Denied::Key(index));
             }
+        }
+        if spec.name == "atoll" && !self.may_reach(args) {
+            return Err(Denied::Key(1));
         }
         let reaches_all = |one: &KeyPattern| {
             matches!(&*one.pattern, b"*" | b"etcd:*") && one.read && (one.write || spec.is_read())

@@ -20,6 +20,14 @@ impl Raft {
         self.config.hold_bytes = bytes;
     }
 
+    /// The host has the chunk for `to` and holds it back on purpose: that is no reason to start over.
+    pub fn excuse_transfer(&mut self, to: NodeId) {
+        let progress = self.leader_mut().ok().and_then(|leader| leader.followers.get_mut(&to));
+        if let Some(Flow::Snapshot(transfer)) = progress.map(|it| &mut it.flow) {
+            transfer.tries = 0;
+        }
+    }
+
     /// This replica was started again, and its host still has the first `next` chunks of a snapshot up to `index`.
     pub fn has_staged(&mut self, (index, next): (u64, u64)) {
         assert!(index > self.log.last().index, "a snapshot that brings nothing");

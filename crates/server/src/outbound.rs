@@ -23,7 +23,7 @@ pub(crate) struct Outbound {
     pub(crate) node: NodeId,
     /// Wakes the link's task: bytes wait that the socket did not take, or the link broke.
     pub(crate) changed: Notify,
-    /// Ends the pause between two attempts to reach the peer: it has dialed this node.
+    /// Ends the wait for a peer that could not be reached: it has dialed this node.
     pub(crate) is_back: Notify,
     socket: RefCell<Option<Rc<Writing>>>,
     outbox: RefCell<Outbox>,

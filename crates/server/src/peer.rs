@@ -90,7 +90,7 @@ pub(crate) async fn dial(
     let mut pause = FIRST_PAUSE;
     let mut last_said = String::new();
     loop {
-        let connected = connect(peer, &address, &identity, tls.as_deref()).await;
+        let connected = connect(&to, &address, &identity, tls.as_deref()).await;
         let is_away = matches!(connected, Err(LinkError::Io(_) | LinkError::Timeout));
         let ended = match connected {
             Ok(stream) => {
@@ -129,19 +129,26 @@ pub(crate) async fn dial(
 }
 
 async fn connect(
-    peer: NodeId,
+    to: &Outbound,
     address: &str,
     identity: &Identity,
     tls: Option<&Tls>,
 ) -> Result<Stream, LinkError> {
     let greet = async {
-        let stream = TcpStream::connect(address).await?;
+        let stream = loop {
+            tokio::select! {
+                biased;
+                stream = TcpStream::connect(address) => break stream?,
+                // Its machine was off and has said nothing: the kernel would try again in a second or two.
+                () = to.is_back.notified() => {}
+            }
+        };
         tune(&stream)?;
         let mut stream = match tls {
             Some(tls) => tls.dial(stream, address).await?,
             None => Stream::Plain(stream),
         };
-        say(&mut stream, &identity.hello(peer)).await?;
+        say(&mut stream, &identity.hello(to.node)).await?;
         match hear(&mut stream).await? {
             Greeting::Welcome => Ok(stream),
             Greeting::Refused { reason } => Err(LinkError::Refused(reason)),

@@ -103,6 +103,8 @@ pub enum Mutant {
     TrustBareCommit,
     /// node: a node that was started again votes and acknowledges before any peer could say that it has forgotten.
     NoProbation,
+    /// node: a new leader of the catalog changes its members by what it has applied so far.
+    StewardTooSoon,
     /// node: the feature level is raised as soon as the catalog's leader speaks it.
     RaiseEarly,
     /// node: a start does not read the last record of its log.

@@ -1,5 +1,6 @@
 //! Strings, bit by bit: the first bit is the highest of the first byte.
 
+use super::repeats::Room;
 use super::{integer, key, rows, syntax};
 use crate::entry::Entry;
 use crate::spec::{Group, Run};
@@ -161,6 +162,8 @@ fn bitpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 }
 
 fn bitop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
+    /// So many bytes take about a second.
+    const FOLDED: usize = 1 << 30;
     let fold: fn(u8, u8) -> u8 = match () {
         () if args.is(1, "and") => |one, other| one & other,
         () if args.is(1, "or") => |one, other| one | other,
@@ -174,6 +177,7 @@ fn bitop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let sources = args.iter().skip(3).map(|key| db.get(key).map(Entry::string).transpose());
     let sources = sources.collect::<Result<Vec<_>, Reply>>()?;
     let len = sources.iter().flatten().map(|bytes| bytes.len()).max().unwrap_or(0);
+    Room::of(FOLDED.max(db.max_value().saturating_mul(4))).take(sources.iter().map(|_| len))?;
     let byte = |source: &Option<&stdx::Bytes>, i: usize| {
         source.and_then(|bytes| bytes.get(i).copied()).unwrap_or(0)
     };

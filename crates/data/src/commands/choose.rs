@@ -1,6 +1,8 @@
 //! Elements chosen at random, from the seed that the log or the read brings: every replica chooses the same.
 
+use super::repeats::Room;
 use super::{integer, syntax};
+use crate::View;
 use std::collections::BTreeSet;
 use stdx::Prng;
 use wire::resp::{Args, Reply};
@@ -38,15 +40,23 @@ impl Choice {
         Ok(Choice { count: Some(count), with })
     }
 
-    /// The indexes of the chosen among `len` elements.
-    pub(super) fn of(&self, len: usize, seed: u64) -> Vec<usize> {
+    /// The indexes of the chosen among `len` elements, each of so many `bytes`.
+    pub(super) fn of(
+        &self,
+        db: &View<'_>,
+        len: usize,
+        bytes: impl Fn(usize) -> usize,
+    ) -> Result<Vec<usize>, Reply> {
+        let seed = db.cx().seed;
         let count = self.count.unwrap_or(-1);
         let size = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
         if count < 0 {
             let mut prng = Prng::new(seed);
-            return (0..size).map(|_| prng.index(len)).collect();
+            let chosen: Vec<usize> = (0..size).map(|_| prng.index(len)).collect();
+            Room::for_copies(db.max_value()).take(chosen.iter().copied().map(bytes))?;
+            return Ok(chosen);
         }
-        distinct(len, size, seed)
+        Ok(distinct(len, size, seed))
     }
 }
 

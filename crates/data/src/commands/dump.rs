@@ -74,7 +74,7 @@ fn restore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         .map_err(|_| Reply::err("ERR Invalid TTL value, must be >= 0"))?;
     let body = rdb::open(args.get(3))
         .ok_or_else(|| Reply::err("ERR DUMP payload version or checksum are wrong"))?;
-    let value = rdb::value(body, db.max_value().saturating_mul(UNFOLDED))
+    let value = rdb::value(body, db.max_value().saturating_mul(UNFOLDED), db.max_value())
         .ok_or_else(|| Reply::err("ERR Bad data format"))?;
     let from = if options.absolute { 0 } else { db.cx().now_ms };
     db.set(name, value, (ttl > 0).then(|| from.saturating_add(ttl)));

@@ -1,6 +1,7 @@
 //! Hashes: fields and values under one key.
 
 use super::choose::Choice;
+use super::repeats::Room;
 use super::{integer, key, not_a_float, pairs, rows, scan};
 use crate::number;
 use crate::spec::{Group, Run};
@@ -116,8 +117,10 @@ fn hget(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 }
 
 fn hmget(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    let hash = db.collection(args.get(1))?;
-    Ok(Reply::Array(args.iter().skip(2).map(|field| value(hash, field)).collect()))
+    let hash: Option<&Hash> = db.collection(args.get(1))?;
+    let values: Vec<_> = args.iter().skip(2).map(|field| hash?.get(field)).collect();
+    Room::for_copies(db.max_value()).take(values.iter().flatten().map(|value| value.len()))?;
+    Ok(Reply::Array(values.into_iter().map(|it| it.map_or(Reply::Null, Reply::bulk)).collect()))
 }
 
 fn hexists(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -164,7 +167,8 @@ fn hrandfield(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let Some(hash) = db.collection::<Hash>(args.get(1))? else {
         return Ok(choice.count.map_or(Reply::Null, |_| Reply::Array(Vec::new())));
     };
-    let chosen = choice.of(hash.len(), db.cx().seed);
+    let bytes = |at| hash.0.get(at).iter().map(|part| part.len()).sum();
+    let chosen = choice.of(db, hash.len(), bytes)?;
     let mut chosen = chosen.into_iter().map(|at| hash.0.get(at).map(Reply::bulk));
     Ok(match choice.count {
         None => chosen.next().map_or(Reply::Null, |[field, _]| field),

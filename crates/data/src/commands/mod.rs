@@ -14,6 +14,7 @@ mod inspect;
 mod lcs;
 mod lists;
 mod loglog;
+mod repeats;
 mod scan;
 mod scripts;
 mod set;

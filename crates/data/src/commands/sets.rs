@@ -143,7 +143,7 @@ fn srandmember(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let Some(set) = db.collection::<Set>(args.get(1))? else {
         return Ok(choice.count.map_or(Reply::Null, |_| Reply::Array(Vec::new())));
     };
-    let chosen = choice.of(set.len(), db.cx().seed);
+    let chosen = choice.of(db, set.len(), |at| set.members.get(at)[0].len())?;
     let mut chosen = chosen.into_iter().map(|at| Reply::bulk(set.members.get(at)[0]));
     Ok(match choice.count {
         None => chosen.next().unwrap_or(Reply::Null),

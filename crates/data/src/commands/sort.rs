@@ -1,5 +1,6 @@
 //! SORT: the elements of a value, in the order of their own bytes or of what other keys hold, and what GET finds there.
 
+use super::repeats::Room;
 use super::{integer, key, rows, syntax};
 use crate::entry::{Entry, wrong_type};
 use crate::number;
@@ -85,6 +86,7 @@ impl Order<'_> {
 struct Sorter<'a> {
     args: &'a Args,
     reach: Reach,
+    max_value: usize,
     /// Whether entries may have to be loaded first, which nobody has done for keys that elements name.
     misses: bool,
     get: &'a dyn Fn(&[u8]) -> Option<&'a Entry>,
@@ -172,7 +174,7 @@ impl<'a> Sorter<'a> {
         let (skipped, most) = order.limit.unwrap_or((0, -1));
         let skipped = usize::try_from(skipped).unwrap_or(0);
         let most = usize::try_from(most).unwrap_or(usize::MAX);
-        let mut all = Vec::new();
+        let (mut all, mut room) = (Vec::new(), Room::for_copies(self.max_value));
         for element in elements.into_iter().skip(skipped).take(most) {
             if order.gets.is_empty() {
                 all.push(Reply::bulk(element));
@@ -182,6 +184,7 @@ impl<'a> Sorter<'a> {
                     b"#" => Some(element),
                     pattern => self.find(pattern, element)?,
                 };
+                room.take([found.map_or(0, <[u8]>::len)].into_iter())?;
                 all.push(found.map_or(Reply::Null, Reply::bulk));
             }
         }
@@ -193,6 +196,7 @@ fn read(db: &crate::View<'_>, args: &Args, reach: Reach) -> Result<Reply, Reply>
     let sorter = Sorter {
         args,
         reach,
+        max_value: db.max_value(),
         misses: db.misses(),
         get: &|key| db.get(key),
         is_foreign: &|name| db.is_foreign(name),
@@ -207,6 +211,7 @@ fn store(db: &mut crate::Writer<'_>, args: &Args, reach: Reach) -> Result<Reply,
     let sorter = Sorter {
         args,
         reach,
+        max_value: seen.max_value(),
         misses: seen.misses(),
         get: &|key| seen.get(key),
         is_foreign: &|name| seen.is_foreign(name),

@@ -375,7 +375,7 @@ fn zrandmember(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let Some(set) = db.collection::<SortedSet>(args.get(1))? else {
         return Ok(choice.count.map_or(Reply::Null, |_| Reply::Array(Vec::new())));
     };
-    let chosen = choice.of(set.len(), db.cx().seed);
+    let chosen = choice.of(db, set.len(), |rank| set.get(rank).0.len())?;
     let mut chosen = chosen.into_iter().map(|rank| pair(set.get(rank)));
     Ok(match choice.count {
         None => chosen.next().map_or(Reply::Null, |(member, _)| member),

@@ -68,9 +68,11 @@ pub(crate) fn dump(value: &Value) -> Vec<u8> {
     seal(out)
 }
 
-/// The value that a body of [`open`] is, if it is one and has no more than `most` bytes in memory.
-pub(crate) fn value(body: &[u8], most: usize) -> Option<Value> {
+/// The value that a body of [`open`] is, if it is one and has no more than `most` bytes in memory. None of its
+/// strings unfolds beyond `longest`: a snapshot does not cut them, and its chunks must fit a frame between nodes.
+pub(crate) fn value(body: &[u8], most: usize, longest: usize) -> Option<Value> {
     let mut from = read::Source::new(body, most);
+    from.longest = longest;
     let value = from.value()?;
     (from.is_empty() && !value.is_gone()).then_some(value)
 }

@@ -13,6 +13,8 @@ const EACH: usize = 24;
 pub(super) struct Source<'a> {
     rest: &'a [u8],
     room: usize,
+    /// No string unfolds to more.
+    pub(super) longest: usize,
 }
 
 /// Strings one after the other, as a collection of the older forms has them.
@@ -20,7 +22,7 @@ pub(super) type Items = Vec<Vec<u8>>;
 
 impl<'a> Source<'a> {
     pub(super) fn new(rest: &'a [u8], room: usize) -> Source<'a> {
-        Source { rest, room }
+        Source { rest, room, longest: room }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -77,7 +79,7 @@ impl<'a> Source<'a> {
             Err(2) => i64::from(i32::from_le_bytes(self.array()?)),
             Err(3) => {
                 let (folded, len) = (self.length()?, self.length()?);
-                self.claim(len)?;
+                self.claim(len).filter(|()| len <= self.longest)?;
                 return lzf::unfold(self.take(folded)?, len).map(Cow::Owned);
             }
             Err(_) => return None,

@@ -59,7 +59,7 @@ fn what_is_dumped_comes_back_the_same() {
     for seed in 0..20 {
         values(seed).each(|key, entry| {
             let payload = dump(&entry.value);
-            let back = value(open(&payload).unwrap(), usize::MAX);
+            let back = value(open(&payload).unwrap(), usize::MAX, usize::MAX);
             let back = back.unwrap_or_else(|| panic!("seed {seed}: {key:?} is not restored"));
             back.check();
             assert_eq!(dump(&back).len(), payload.len(), "seed {seed}: {key:?}");
@@ -100,7 +100,7 @@ fn damaged_payloads_are_refused_or_read_within_bounds() {
                 _ => body[at] ^= 1 << prng.below(8),
             }
         }
-        if let Some(value) = value(&body, MOST) {
+        if let Some(value) = value(&body, MOST, MOST) {
             assert!(value.bytes_len() <= 2 * MOST, "{} bytes of {body:?}", value.bytes_len());
             value.check();
         }
@@ -121,11 +121,12 @@ fn what_would_unfold_too_far_is_refused() {
         seal(body)
     };
     let len = 1 + 20_000 * 264;
-    assert!(value(open(&bomb(len)).unwrap(), 2 * len as usize).is_some());
+    let unfolds = |longest| value(open(&bomb(len)).unwrap(), 2 * len as usize, longest).is_some();
+    assert!(unfolds(len as usize) && !unfolds(len as usize - 1));
     for (len, most) in
         [(len, MOST), (200 << 20, MOST), (len - 1, usize::MAX), (len + 1, usize::MAX)]
     {
-        assert!(value(open(&bomb(len)).unwrap(), most).is_none(), "{len} of {most}");
+        assert!(value(open(&bomb(len)).unwrap(), most, most).is_none(), "{len} of {most}");
     }
 }
 

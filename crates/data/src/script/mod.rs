@@ -28,7 +28,7 @@ use lua::{Failure, Limits, Value, Vm};
 use redis::Redis;
 use wire::resp::{Args, Reply};
 
-/// A second or so at most, and less than a node may be silent for.
+/// Its own steps take a second or so at most, and less than a node may be silent for. What it calls takes its own time.
 const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20 };
 /// What errors call a script.
 const CHUNK: &str = "user_script";

@@ -121,9 +121,7 @@ impl Node {
         if learnt {
             self.write_base(out);
         }
-        for id in &gone {
-            self.delete_replica(now, *id, out);
-        }
+        self.delete_replicas(now, &gone, out);
         self.leave_quorums(out);
         self.leave_dropped(now, out);
     }

@@ -16,6 +16,8 @@ use wire::resp::{Args, Reply};
 
 /// A transaction is one entry of the log: it has at most this many bytes.
 const MULTI_BYTES: usize = 32 << 20;
+/// So many of them say how long an argument is.
+const LENGTH: usize = 4;
 
 /// A transaction being queued.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +63,7 @@ impl Conn {
         if spec.name == "auth" && multi.commands.iter().any(scripts) {
             return Err(Reply::err("ERR AUTH is not allowed behind a script in transactions"));
         }
-        multi.bytes += args.bytes_len();
+        multi.bytes += weight(&args);
         if multi.bytes > MULTI_BYTES {
             return Err(too_long());
         }
@@ -203,7 +205,7 @@ impl Node {
             return Err(cross(self.catalog(), groups.into_iter()));
         }
         let group = groups.first().copied();
-        let sent = self.as_sent(&multi, group)?;
+        let sent = self.as_sent((&multi, &watches), group)?;
         if let Some(group) = group {
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
@@ -221,12 +223,19 @@ impl Node {
         Ok(())
     }
 
-    /// The commands of a transaction as its group is sent them, if they fit an entry with the texts of their scripts.
-    fn as_sent(&mut self, multi: &Multi, group: Option<GroupId>) -> Result<Vec<Args>, Reply> {
-        let mut left = MULTI_BYTES;
+    /// The commands of a transaction as its group is sent them, if they fit an entry with the texts of their scripts
+    /// and the keys that are watched.
+    fn as_sent(
+        &mut self,
+        (multi, watches): (&Multi, &[Watch]),
+        group: Option<GroupId>,
+    ) -> Result<Vec<Args>, Reply> {
+        let watched =
+            watches.iter().map(|watch| LENGTH + watch.seen.0.len() + size_of::<u64>()).sum();
+        let mut left = MULTI_BYTES.checked_sub(watched).ok_or_else(too_long)?;
         let all = multi.commands.iter().map(|(spec, args)| {
             let sent = group.map_or_else(|| args.clone(), |it| self.for_group(it, spec, args));
-            left = left.checked_sub(sent.bytes_len()).ok_or_else(too_long)?;
+            left = left.checked_sub(weight(&sent)).ok_or_else(too_long)?;
             Ok(sent)
         });
         all.collect()
@@ -272,6 +281,10 @@ struct Shares {
     publishes: Vec<(usize, Args)>,
     commands: Vec<Args>,
     write: bool,
+}
+
+fn weight(args: &Args) -> usize {
+    args.bytes_len() + LENGTH * args.len()
 }
 
 fn too_long() -> Reply {

@@ -133,7 +133,7 @@ impl Node {
             }
             let body = self.body(number, op);
             let known = body.session.as_ref().filter(|_| op.waits);
-            if let Some(outcome) = known.and_then(|session| group.machine.waited(session)) {
+            if let Some(outcome) = known.and_then(|session| group.waited(session)) {
                 self.mark(now, number, Some(term));
                 return self.resolve(now, number, outcome, out);
             }

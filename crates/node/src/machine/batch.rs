@@ -1,5 +1,6 @@
 //! A connection's commands and transactions, executed in order.
 
+use super::replies::Together;
 use super::{Keys, Replies, Stage, weight};
 use crate::proposal::Item;
 use crate::tables::out_of_memory;
@@ -59,7 +60,11 @@ impl Item {
             Item::Caller(_) => Reply::Null,
             Item::Exec { .. } if !self.watches_hold(db, cx) => Reply::NullArray,
             Item::Exec { commands, .. } => {
-                Reply::Array(seeded(cx, commands).map(|(cx, args)| run(db, cx, args)).collect())
+                let all = Together::new(db);
+                seeded(cx, commands)
+                    .map(|(cx, args)| run(db, cx, args))
+                    .fold(all, Together::with)
+                    .reply()
             }
             Item::Effects { commands, seeds, reply } => {
                 for (args, seed) in commands.iter().zip(seeds).filter(|(it, _)| !publishes(it)) {
@@ -82,8 +87,10 @@ impl Item {
             Item::Caller(_) | Item::Effects { .. } => Ok(Reply::Null),
             Item::Exec { .. } if !self.watches_hold(db, cx) => Ok(Reply::NullArray),
             Item::Exec { commands, .. } => {
-                let replies = seeded(cx, commands).map(|(cx, args)| run(cx, args));
-                replies.collect::<Result<_, _>>().map(Reply::Array)
+                let mut replies = seeded(cx, commands).map(|(cx, args)| run(cx, args));
+                replies
+                    .try_fold(Together::new(db), |all, one| Ok(all.with(one?)))
+                    .map(Together::reply)
             }
         }
     }

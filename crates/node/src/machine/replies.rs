@@ -30,15 +30,42 @@ impl Replies {
     pub(super) fn push(&mut self, reply: Reply) {
         let weight = weight(&reply);
         self.bytes += weight;
-        self.list.push(if weight > self.longest {
-            // What the command did stands; only its answer is too long to give.
-            Reply::err(format!(
-                "ERR done, but the reply has {weight} bytes, more than {}",
-                self.longest
-            ))
+        self.list.push(if weight > self.longest { too_long(weight, self.longest) } else { reply });
+    }
+}
+
+/// What the command did stands; only its answer is too long to give.
+fn too_long(weight: usize, longest: usize) -> Reply {
+    Reply::err(format!("ERR done, but the reply has {weight} bytes, more than {longest}"))
+}
+
+/// The replies to a transaction. None is kept once they are too long: it may ask for one value a million times.
+pub(super) struct Together {
+    list: Vec<Reply>,
+    bytes: usize,
+    longest: usize,
+}
+
+impl Together {
+    pub(super) fn new(db: &Db) -> Together {
+        let bytes = weight(&Reply::Array(Vec::new()));
+        Together { list: Vec::new(), bytes, longest: db.max_value() + LONGEST_REPLY }
+    }
+
+    pub(super) fn with(mut self, reply: Reply) -> Together {
+        self.bytes += weight(&reply);
+        if self.bytes <= self.longest {
+            self.list.push(reply);
+        }
+        self
+    }
+
+    pub(super) fn reply(self) -> Reply {
+        if self.bytes > self.longest {
+            too_long(self.bytes, self.longest)
         } else {
-            reply
-        });
+            Reply::Array(self.list)
+        }
     }
 }
 

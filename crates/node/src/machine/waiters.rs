@@ -172,6 +172,13 @@ impl Waiters {
         places.into_iter().for_each(|place| self.end(place, outcome.clone()));
     }
 
+    /// Ends the wait of all.
+    pub(crate) fn end_all(&mut self, outcome: &Outcome) {
+        while let Some(place) = self.queue.keys().next().copied() {
+            self.end(place, outcome.clone());
+        }
+    }
+
     /// The gateways, by node and life, for which somebody waits.
     pub(crate) fn gateways(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
         let first = self.places.keys().next();
@@ -261,9 +268,8 @@ impl Keys {
         let mut ready: VecDeque<Bytes> = data::command_keys(args).map(Bytes::from).collect();
         let scripted = data::lookup(args.name()).is_some_and(|spec| spec.group == Group::Scripting);
         let emptied = args.name().to_ascii_lowercase().starts_with(b"flush");
-        if emptied || scripted && !self.db.misses() {
-            // It may have changed keys that it does not name. A script cannot if its table is on disk: they are not
-            // at hand.
+        if (emptied || scripted) && !self.db.misses() {
+            // It may have changed keys that it does not name. On disk they are not at hand, and a script cannot.
             ready = self.waiters.by_key.keys().cloned().collect();
         }
         let one = self.db.planted().is(Mutant::EntryWakesOne);

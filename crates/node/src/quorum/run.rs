@@ -144,6 +144,7 @@ impl Node {
         if !data::arity_ok(spec, &command) {
             return Err(data::misused(spec, &command));
         }
+        self.permit(now, id, spec, &command)?;
         match self.route_of(&self.gateway.conns[&id].keyspace, spec, &command) {
             Route::One(group) if self.quorums.holds(group) => {
                 let write = matches!(spec.run, Run::Write(_));

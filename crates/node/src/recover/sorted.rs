@@ -83,6 +83,7 @@ impl Sorted {
         (at, record): (Position, Record),
         engine: Option<&mut Engine<'_>>,
     ) -> Result<(), String> {
+        self.logged += crate::identity::weight_of_base(&record);
         match record {
             Record::Base { lost, .. } => {
                 self.base_at = at;

@@ -174,3 +174,24 @@ fn a_changed_default_holds_for_who_comes() {
     back.complete(wire::decode_all(&wire::encode(&beside)).unwrap()).unwrap();
     assert_eq!(back, catalog);
 }
+
+#[test]
+fn atoll_reaches_no_key_that_its_user_may_not() {
+    let mut trio = Trio::with_cart("");
+    assert_eq!(trio.run(0, 1, &["ACL SETUSER u on >p ~cart:mine +get +atoll"]), "+OK");
+    assert_eq!(trio.run(0, 2, &["AUTH u p", "ATOLL WITH R=2 GET cart:mine"]), "+OK $-1");
+    assert_eq!(trio.run(0, 2, &["ATOLL WITH W=2 SET cart:mine x"]), may_not("set"));
+    for line in [
+        "ATOLL WITH R=2 GET cart:other",
+        "ATOLL CONTEXT cart:other",
+        "ATOLL BEATEN cart",
+        "ATOLL BACKUP BEGIN default",
+        "ATOLL RESTORE STATUS default",
+    ] {
+        assert_eq!(trio.run(0, 2, &[line]), KEY, "{line}");
+    }
+    assert_eq!(trio.run(0, 1, &["ACL SETUSER u %R~*"]), "+OK");
+    assert!(trio.run(0, 2, &["ATOLL BACKUP BEGIN default"]).contains("cluster"));
+    assert_eq!(trio.run(0, 2, &["ATOLL RESTORE STATUS default"]), KEY);
+    assert_eq!(trio.run(0, 2, &["ATOLL BEATEN cart REPLAY x"]), KEY);
+}

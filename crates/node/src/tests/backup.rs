@@ -551,3 +551,29 @@ fn a_snapshot_in_the_middle_of_the_first_value_keeps_what_has_come_of_it() {
     }
     assert_eq!(trio.run(1, 1, &["HLEN long"]), ":200");
 }
+
+#[test]
+fn who_waits_in_a_keyspace_is_sent_away_when_its_restore_begins() {
+    let mut old = Trio::with(256 << 10, roomy);
+    old.run(0, 1, &["RPUSH jobs one"]);
+    let taken = old.backup(0, "default", |_| ()).unwrap();
+    let mut trio = Trio::with(256 << 10, roomy);
+    trio.turns(2_000);
+    trio.commands(1, 1, &["BRPOP jobs 0"]);
+    trio.turns(100);
+    for piece in pieces(taken.at(taken.index).unwrap(), "default", 9) {
+        trio.ask(0, Request::Commands { conn: ConnId(2), commands: vec![piece] });
+        trio.turns(1_000);
+    }
+    assert_eq!(trio.given(1, 1), "-TRYAGAIN the keyspace is being restored from a backup");
+    assert_eq!(trio.run(1, 1, &["BRPOP jobs 0"]), "*2 $4 jobs $3 one");
+}
+
+#[test]
+fn a_chunk_that_is_refused_does_not_move_the_time() {
+    let mut trio = Trio::new();
+    trio.turns(2_000);
+    let said = trio.run(0, 1, &[&format!("ATOLL RESTORE CHUNK default 1 0 {} x", u64::MAX)]);
+    assert!(said.starts_with("-ERR restore: chunk 0"), "{said}");
+    assert_eq!(trio.run(0, 1, &["SET a 1 EXAT 4000000000", "GET a"]), "+OK $1 1");
+}

@@ -115,6 +115,34 @@ fn a_leader_that_cannot_commit_takes_no_more_than_it_may_hold() {
     }
 }
 
+#[test]
+fn nor_when_it_is_elected_again() {
+    let mut trio = Trio::with(256 << 10, tight);
+    trio.turns(2_000);
+    trio.loses = entries;
+    let set = format!("SET a {}", "v".repeat(100_000));
+    for _ in 0..8 {
+        let leader = trio.leader(DEFAULT_GROUP);
+        (0..3).for_each(|_| _ = trio.run(leader, 1, &[&set]));
+        let bytes = trio.replica(leader, DEFAULT_GROUP).raft.log_bytes();
+        assert!(bytes < 512 << 10, "{bytes} bytes");
+        trio.restart_all();
+    }
+}
+
+#[test]
+fn a_keyspace_of_many_partitions_is_dropped_with_few_records() {
+    let mut trio = Trio::with(256 << 10, tight);
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE a PARTITIONS 64"]), "+OK");
+    trio.turns(2_000);
+    let before = trio.nodes[0].1.live_bytes();
+    assert_eq!(trio.run(0, 1, &["KEYSPACE DROP a"]), "+OK");
+    trio.turns(1_000);
+    let bytes = trio.nodes[0].1.live_bytes().saturating_sub(before);
+    assert!(trio.nodes[0].0.core().groups.len() == 2 && bytes < 48 << 10, "{bytes} bytes");
+}
+
 /// The read of a key that is due waits for an entry that removes it.
 #[test]
 fn reads_that_nobody_waits_for_any_more_do_not_pile_up() {

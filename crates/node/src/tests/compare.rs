@@ -250,6 +250,19 @@ fn a_replica_in_quarantine_with_the_longest_log_passes_it_on() {
     assert_eq!((trio.leaders(DEFAULT_GROUP).last(), trio.told(1, REBUILT)), (Some(&2), 0));
 }
 
+#[test]
+fn a_replica_that_a_snapshot_has_freed_from_quarantine_may_lead() {
+    let mut trio = in_quarantine();
+    trio.cut = Some(NodeId(2));
+    let set = format!("SET long {}", "v".repeat(100_000));
+    (0..40).for_each(|_| assert_eq!(trio.run(0, 1, &[&set]), "+OK"));
+    trio.cut = None;
+    trio.turns(3_000);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 2"]), "+OK");
+    trio.turns(1_000);
+    assert_eq!((trio.leaders(DEFAULT_GROUP), trio.told(1, REBUILT)), (vec![1], 0));
+}
+
 /// More is written while it fetches the state than a log otherwise holds in memory.
 #[test]
 fn a_replica_is_rebuilt_under_load() {

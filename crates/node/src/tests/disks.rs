@@ -215,10 +215,13 @@ fn read_beside_a_copy(planted: Planted) -> String {
     let asleep = cluster.nodes[deposed].take();
     assert_eq!(cluster.says_at(knows, "SET a new"), "+OK");
     cluster.crash(copied);
-    (cluster.nodes[deposed], cluster.down[copied]) = (asleep, Some(copy));
+    cluster.down[copied] = Some(copy);
     let side = |nodes: &[usize]| nodes.iter().map(|n| NodeId(*n as u64 + 1)).collect();
     cluster.sides = vec![side(&[deposed, copied]), side(&[knows])];
     cluster.start(copied);
+    let starting = cluster.nodes[copied].take();
+    cluster.pass(400); // To read its log takes a node longer than its probation.
+    (cluster.nodes[copied], cluster.nodes[deposed]) = (starting, asleep);
     cluster.heard[deposed].clear();
     cluster.ask(deposed, "GET a");
     cluster.pass(200);

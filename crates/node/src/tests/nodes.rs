@@ -243,3 +243,39 @@ fn a_crash_right_after_the_first_start_is_no_harm() {
     let Cluster { founding, nodes } = &trio.nodes[3].0.core().cluster;
     assert_eq!((founding.nodes.len(), nodes.len()), (3, 4));
 }
+
+/// Five nodes start at once. Two have joined after so much was logged that the leader is some steps without them: how
+/// often it changes the members, until all five vote.
+fn changes_after_a_start(planted: Planted) -> usize {
+    let founder = |n| Config { planted, chunk_bytes: 1 << 20, ..config(n) };
+    let mut trio = Trio::with(256 << 10, founder);
+    trio.turns(2_000);
+    for name in ["a", "b", "c"] {
+        let text = format!("#!lua name={name}\nredis.register_function('{name}', function() end)");
+        let text = format!("{text} -- {}", "x".repeat(270_000));
+        let load = ["FUNCTION", "LOAD", &text].into_iter().collect();
+        assert_eq!(trio.run_all(0, ConnId(1), vec![load]), format!("$1 {name}"));
+    }
+    (0..2).for_each(|_| trio.join(0));
+    trio.turns(5_000);
+    let changes = |trio: &Trio| {
+        let entries = trio.nodes[0].0.core().groups[&CATALOG_GROUP].raft.entries();
+        entries.filter(|entry| matches!(entry.kind, raft::Kind::Config(_))).count()
+    };
+    let before = changes(&trio);
+    for (n, number) in (0..5).zip(1..) {
+        let config = if n < 3 { founder(number) } else { joiner(number, None) };
+        trio.start_again(n, Config { planted, ..config });
+        trio.turns(7); // They draw the same timeouts.
+    }
+    trio.turns(5_000);
+    assert_eq!(trio.electorate(), (vec![1, 2, 3, 4, 5], vec![]));
+    changes(&trio) - before
+}
+
+#[test]
+fn a_leader_of_the_catalog_goes_by_no_register_that_is_past() {
+    assert_eq!(changes_after_a_start(Planted::NONE), 0);
+    // Whom it has thrown out comes back, as a learner first.
+    assert!(changes_after_a_start(Planted::one(Mutant::StewardTooSoon)) > 0);
+}

@@ -8,7 +8,7 @@ const CART: &str =
 
 impl Trio {
     /// Three nodes that have heard of each other's level, and the keyspace `cart`.
-    fn with_cart(more: &str) -> Trio {
+    pub(super) fn with_cart(more: &str) -> Trio {
         let mut trio = Trio::new();
         trio.turns(1_500);
         assert_eq!(

@@ -178,6 +178,25 @@ fn a_snapshot_goes_on_after_its_follower_was_started_again() {
     assert_eq!(trio.run(lagging, 1, &["DBSIZE"]), ":40");
 }
 
+#[test]
+fn a_transfer_is_not_begun_anew_because_its_chunks_wait_for_their_turn() {
+    let mut trio = Trio::with(64 << 10, |n| Config { transfer_rate: 100, ..small(2048)(n) });
+    trio.sets(0, 8);
+    let leader = trio.led_by().expect("one leads");
+    let lagging = (leader + 1) % 3;
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    for key in (0..3).cycle().take(30) {
+        trio.run(leader, 1, &[&format!("SET long{key} {}", "v".repeat(400))]);
+    }
+    trio.cut = None;
+    let mut sent = Vec::new();
+    for _ in 0..60_000 {
+        trio.turn();
+        sent.extend(trio.chunks(lagging));
+    }
+    assert!(trio.received(lagging) && sent.is_sorted() && sent.len() > 3, "{sent:?}");
+}
+
 /// A transfer is begun anew, and ends while its first chunk waits for its turn: whether a view stays frozen.
 fn stays_frozen(planted: Planted) -> bool {
     let mut trio =
@@ -189,7 +208,8 @@ fn stays_frozen(planted: Planted) -> bool {
     trio.sets(leader, 200);
     trio.cut = None;
     let is_frozen = |trio: &Trio| trio.nodes[leader].0.core().groups[&DEFAULT_GROUP].view.is_some();
-    trio.turns(4_000); // The second chunk waits for longer than the core does.
+    trio.loses = |it| matches!(it, Content::Raft { message: Message::ChunkAck { .. }, .. });
+    trio.turns(4_000); // For longer than the core goes on trying.
     assert!(is_frozen(&trio) && !trio.received(lagging));
     trio.cut = Some(NodeId(leader as u64 + 1));
     trio.turns(1_000);

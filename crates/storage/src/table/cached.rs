@@ -28,6 +28,9 @@ const BATCH: u64 = 1 << 20;
 /// No more batches are sent while this much is on its way to the engine.
 const UNDER_WAY: u64 = 4 << 20;
 
+/// So many places of the ring are looked at in one step, at most, to find the stale ones: more than a batch has keys.
+const SWEPT: usize = 2 * (BATCH / OVERHEAD) as usize;
+
 /// Where a key in memory stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -363,6 +366,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     /// memory below `limit` bytes as far as it is clean.
     pub fn trim(&mut self, limit: u64) {
         self.seen.clear();
+        self.sweep();
         if self.costs.all() <= limit && self.costs.dirty <= limit / 4 {
             return;
         }
@@ -386,6 +390,20 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
                 continue;
             }
             self.forget(&key);
+        }
+    }
+
+    /// Drops stale places once they are most of the ring: while all fits, the hand of the clock does not pass them.
+    fn sweep(&mut self) {
+        for _ in 0..SWEPT {
+            if self.ring.len() <= 2 * self.slots.len() {
+                return;
+            }
+            let (key, place) = self.ring.pop_front().expect("it is long");
+            let slot = self.slots.slot(hash_of(&key), &key).map(|slot| &slot.entry);
+            if slot.is_some_and(|slot| slot.state == State::Clean && slot.place == place) {
+                self.ring.push_back((key, place));
+            }
         }
     }
 
@@ -435,6 +453,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             dirty += usize::from(slot.entry.state == State::Dirty);
         }
         assert_eq!(costs, self.costs, "bytes in memory were counted wrong");
+        assert!(self.ring.len() <= 4 * self.slots.len() + SWEPT, "stale places pile up");
         assert_eq!(dirty, self.queue.len(), "a dirty key waits nowhere, or twice");
         assert!(!self.pristine || self.sent.is_empty(), "something is under way to nobody");
     }

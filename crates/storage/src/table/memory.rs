@@ -138,6 +138,10 @@ impl<E> Default for Map<E> {
 }
 
 impl<E> Map<E> {
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
     fn shard_of(&self, hash: u64) -> usize {
         let bits = if self.shards.len() > 1 { SHARD_BITS } else { 0 };
         let shard = hash.checked_shr(u64::BITS - bits).unwrap_or(0);

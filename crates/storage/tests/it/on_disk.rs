@@ -205,6 +205,18 @@ fn planted_bugs_are_found() {
     assert!(quiet(&|| frozen(one(Mutant::FreezeSeesLater), 0..12)));
 }
 
+/// Nothing is ever evicted, which is when the hand of the clock would pass over the places that keys have left.
+#[test]
+fn a_table_that_fits_its_cache_does_not_grow_by_being_written() {
+    let mut rig = Rig::new(Planted::NONE);
+    for key in (0..1_000_u32).cycle().take(40_000) {
+        rig.write(&Bytes::from(&key.to_le_bytes()[..]), Some(vec![1]));
+        rig.table.trim(400_000);
+        while rig.hear() {}
+    }
+    rig.table.check();
+}
+
 #[test]
 fn a_dropped_table_leaves_no_file() {
     let mut prng = Prng::new(1);

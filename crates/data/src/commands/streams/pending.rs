@@ -2,6 +2,7 @@
 
 use super::groups::edit_for;
 use super::{Stream, bulk, ids, shown};
+use crate::commands::repeats::seldom;
 use crate::commands::{at_least, integer, syntax};
 use crate::value::{Id, Pending};
 use crate::view::{View, Writer};
@@ -177,6 +178,7 @@ pub(super) fn xclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         keeps: db.planted().is(Mutant::ClaimKeepsOwner),
     };
     let ids: Vec<Id> = (5..args.len()).map_while(|i| ids::strict(args.get(i)).ok()).collect();
+    seldom("an entry", ids.iter())?;
     let (mut last, mut i) = (Id::default(), 5 + ids.len());
     // A time to come, or before 1970, counts as now: clients reckon with their own clocks.
     let sane = |time: Option<i64>| {

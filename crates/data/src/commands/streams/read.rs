@@ -2,6 +2,7 @@
 
 use super::groups::edit_for;
 use super::{Stream, bulk, ids, shown};
+use crate::commands::repeats::seldom;
 use crate::commands::{integer, syntax};
 use crate::spec::{keys, lookup};
 use crate::value::{Id, Pending, Progress};
@@ -93,6 +94,7 @@ impl<'a> Reading<'a> {
         if found != Some(reading.first) {
             return Err(syntax());
         }
+        seldom("a stream", args.iter().skip(reading.first).take(reading.streams))?;
         if groups && reading.group.is_none() {
             return Err(Reply::err("ERR Missing GROUP option for XREADGROUP"));
         }
@@ -250,7 +252,7 @@ impl Consumer<'_> {
 pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let reading = Reading::parse(args)?;
     let (group, name) = reading.group.expect("parsed with a group");
-    for i in reading.first..reading.first + reading.streams {
+    for (i, one) in (reading.first..).zip(reading.each(args)) {
         // All is looked at before anything is changed.
         let stream = db.collection::<Stream>(args.get(i))?;
         if stream.and_then(|stream| stream.group(group)).is_none() {
@@ -261,7 +263,7 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
             );
             return Err(Reply::err(text));
         }
-        reading.each(args).nth(i - reading.first).transpose()?;
+        one?;
     }
     let (now_ms, most) = (db.cx().now_ms, reading.count.unwrap_or(usize::MAX));
     let mut found = Vec::new();

@@ -67,7 +67,8 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         each: &mut dyn FnMut(&[u8], &E),
     ) -> Scanned {
         let seen = self.seen.iter().filter(|seen| fits(seen.asked) && seen.covers(from));
-        let seen = seen.max_by_key(|seen| seen.asked.count);
+        // Of another that it lies in, all keys may be before it.
+        let seen = seen.max_by_key(|seen| (seen.to.is_none(), seen.to));
         if seen.is_none() && !self.pristine {
             return Scanned::Unknown;
         }

@@ -1,0 +1,99 @@
+//! What one client can ask for must not end a replica: an entry that does, does so everywhere and at each start.
+
+use super::{Trio, config, on_disk};
+use crate::{Config, ConnId, DEFAULT_GROUP};
+use wire::resp::Args;
+
+fn plain(n: u64) -> Config {
+    Config { misses: (0, 1), ..config(n) }
+}
+
+/// A trio whose `default` is on disk, with so many keys that most are not in memory.
+fn far() -> Trio {
+    let mut trio = Trio::with(256 << 10, |n| on_disk(config(n)));
+    for key in 0..60 {
+        assert_eq!(trio.run(0, 1, &[&format!("SET k{key} {}", "v".repeat(200))]), "+OK");
+    }
+    trio
+}
+
+/// Two stretches are loaded for it, and the one that it begins in may end before its first key.
+#[test]
+fn a_random_key_of_a_table_on_disk_is_found_wherever_it_is_drawn() {
+    let mut trio = far();
+    for _ in 0..200 {
+        let said = trio.run(0, 1, &["MULTI", "APPEND k0 x", "RANDOMKEY", "EXEC"]);
+        assert!(said.rsplit(' ').next().is_some_and(|key| key.starts_with('k')), "{said}");
+    }
+}
+
+#[test]
+fn a_flush_that_is_not_done_looks_at_no_key_on_disk() {
+    let mut trio = far();
+    trio.commands(0, 2, &["BLPOP q 0"]);
+    for key in 0..60 {
+        trio.run(0, 1, &[&format!("APPEND k{key} x")]);
+    }
+    assert_eq!(trio.run(0, 1, &["FLUSHDB never"]), "-ERR syntax error");
+    assert_eq!(trio.run(0, 1, &["RPUSH q 1", "LLEN q"]), ":1 :0");
+}
+
+#[test]
+fn replies_that_repeat_a_value_are_refused_before_they_are_made() {
+    let (mut trio, long) = (Trio::with(1 << 20, plain), "v".repeat(1 << 20));
+    for write in ["RPUSH l", "SADD s", "HSET h f", "ZADD z 1", "XADD x 1-1 f", "SET b"] {
+        trio.run(0, 1, &[&format!("{write} {long}")]);
+    }
+    trio.run(0, 1, &["XGROUP CREATE x g 0"]);
+    let times = |words: &str| words.repeat(200);
+    for line in [
+        format!("SORT l BY nosort{}", times(" GET #")),
+        format!("SORT l BY nosort{} STORE to", times(" GET #")),
+        format!("HMGET h{}", times(" f")),
+        "SRANDMEMBER s -200".into(),
+        "ZRANDMEMBER z -200".into(),
+        "HRANDFIELD h -200 WITHVALUES".into(),
+        format!("BITOP OR to{}", " b".repeat(1_100)),
+    ] {
+        let said = trio.run(0, 1, &[&line]);
+        assert!(said.starts_with("-ERR it would go through more than"), "{line:.20}: {said:.80}");
+    }
+    for line in [
+        format!("XREAD STREAMS{}{}", times(" x"), times(" 0")),
+        format!("XREADGROUP GROUP g c STREAMS{}{}", times(" x"), times(" 0")),
+        format!("XCLAIM x g c 0{} FORCE", times(" 1-1")),
+    ] {
+        let said = trio.run(0, 1, &[&line]);
+        assert!(said.ends_with("named more than 8 times"), "{line:.20}: {said:.80}");
+    }
+    let exec = [&["MULTI"][..], &["LINDEX l 0"; 40], &["SET done 1", "EXEC"]].concat();
+    assert!(trio.run(0, 1, &exec).contains("-ERR done, but the reply has 41943378 bytes"));
+    assert_eq!(trio.run(0, 1, &["EXISTS to", "EXISTS done"]), ":0 :1");
+}
+
+/// It would not fit a frame between nodes, and nothing behind it would be committed.
+#[test]
+fn all_of_a_transaction_counts_towards_its_size() {
+    const REFUSED: &str = "-ERR transaction of more than 33554432 bytes";
+    let mut trio = Trio::with(1 << 20, plain);
+    for key in 0..33 {
+        let watch = format!("WATCH {key}{}", "k".repeat((1 << 20) - 2));
+        assert_eq!(trio.run(0, 1, &[&watch]), "+OK");
+    }
+    assert_eq!(trio.run(0, 1, &["MULTI", "SET a 1", "EXEC"]), format!("+OK +QUEUED {REFUSED}"));
+    let empty: Args = ["RPUSH", "l"].into_iter().chain(core::iter::repeat_n("", 1 << 20)).collect();
+    trio.run(0, 1, &["MULTI"]);
+    assert!(trio.run_all(0, ConnId(1), vec![empty; 8]).ends_with(REFUSED));
+}
+
+/// Each entry removes a few, but may bring a thousand.
+#[test]
+fn keys_that_fall_due_together_are_soon_gone() {
+    let mut trio = Trio::with(1 << 20, plain);
+    let sets: Vec<String> = (0..10_000).map(|key| format!("SET {key} v PX 200")).collect();
+    trio.run(0, 1, &sets.iter().map(String::as_str).collect::<Vec<_>>());
+    trio.turns(400);
+    for (host, _) in &trio.nodes {
+        assert_eq!(host.core().groups[&DEFAULT_GROUP].machine.keys().unwrap().db.len(), 0);
+    }
+}
