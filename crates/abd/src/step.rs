@@ -9,9 +9,6 @@ use protocol::{Digest, Effects, Input, Instant, NodeId, Now, Position, Prng, Pro
 /// Whether an input changed anything, and why not.
 pub(crate) type Handled = Result<(), Ignored>;
 
-/// Records that a host may ask to have written once more, at a time.
-const SHORTEN: usize = 256;
-
 impl Protocol for Abd {
     type Config = Config;
     type Message = Message;
@@ -90,7 +87,7 @@ impl Abd {
             Request::Change(wanted) => return self.on_change(now, wanted, out),
             Request::Take(registers) => return self.on_take(&registers, out),
             Request::Forget(keys) => self.on_forget(keys, out),
-            Request::Shorten => (0..SHORTEN).for_each(|_| self.write_oldest(out)),
+            Request::Shorten => self.write_some_oldest(out),
         }
         Ok(())
     }

@@ -198,8 +198,16 @@ impl Abd {
         }
     }
 
+    /// As the host has asked: about a chunk, and nothing twice.
+    pub(crate) fn write_some_oldest(&mut self, out: &mut Effects<Abd>) {
+        let (end, enough) = (out.reached(), self.table.written + self.config.chunk_bytes as u64);
+        while self.oldest_record().is_some_and(|at| at < end) && self.table.written < enough {
+            self.write_oldest(out);
+        }
+    }
+
     /// Writes what is oldest in the log once more, at its end.
-    pub(crate) fn write_oldest(&mut self, out: &mut Effects<Abd>) {
+    fn write_oldest(&mut self, out: &mut Effects<Abd>) {
         let Some((at, says)) = self.table.oldest() else { return };
         match says.clone() {
             Says::Register(key) => {

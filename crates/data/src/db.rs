@@ -63,6 +63,8 @@ pub struct Db {
     foreign: BTreeSet<String>,
     /// A value that is being loaded: part by part, until it is whole.
     pub(crate) arriving: Option<Box<(Bytes, Entry)>>,
+    /// The entry that removed all keys last. No part of the state: it is asked for within that entry.
+    pub(crate) cleared_by: Option<u64>,
     /// What happens to keys, while somebody listens: no part of the state.
     pub(crate) heard: Option<Box<Heard>>,
     /// What a rehearsal goes back to: no part of the state.
@@ -88,6 +90,11 @@ impl Db {
         Db::of(Store::Memory(Box::new(table)), max_value)
     }
 
+    /// In memory, but commands are refused what they would be with the entries on disk: for a replay of their log.
+    pub fn as_if_on_disk() -> Db {
+        Db::missing(Db::default().max_value(), &mut Prng::new(0), 1, u64::MAX)
+    }
+
     /// As [`Db::new`], with the entries on disk. An engine must carry out [`Db::take_asks`].
     pub fn on_disk(max_value: usize, id: TableId, planted: Planted) -> Db {
         Db::of(Store::Disk(Box::new(CachedTable::new(id, planted))), max_value)
@@ -105,6 +112,7 @@ impl Db {
             remains: Remains::default(),
             foreign: BTreeSet::new(),
             arriving: None,
+            cleared_by: None,
             heard: None,
             before: None,
         }

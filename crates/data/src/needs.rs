@@ -18,6 +18,11 @@ impl Db {
         self.table.misses()
     }
 
+    /// Whether the entry that is being applied has removed all keys: then none has to be loaded for the rest of it.
+    pub fn was_cleared_by(&self, index: u64) -> bool {
+        self.cleared_by == Some(index)
+    }
+
     /// Adds what `args` could look at, executed with `seed`.
     pub fn needs(&self, args: &Args, seed: u64, into: &mut Needs) {
         into.keys.extend(command_keys(args).map(<[u8]>::to_vec));

@@ -292,6 +292,7 @@ impl<'a> Writer<'a> {
     /// Removes every key.
     pub fn clear(&mut self) {
         self.db.clear();
+        self.db.cleared_by = Some(self.cx.index);
         if let Some(heard) = &mut self.db.heard {
             heard.clear();
         }

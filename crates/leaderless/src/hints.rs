@@ -178,7 +178,8 @@ impl Leaderless {
     pub(crate) fn hand_off(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         // Whoever did not take the last ones is not there: it is tried again later, after others.
         let ignored = core::mem::take(&mut self.hints.offers);
-        self.silent.extend(ignored.into_values().map(|offer| offer.to));
+        let me = self.config.id; // It may have become an owner.
+        self.silent.extend(ignored.into_values().map(|offer| offer.to).filter(|to| *to != me));
         self.offer(now, out);
         let again = (self.hints.len() > 0).then(|| now.mono + self.config.patience);
         self.timers.set(Timer::Handoff, again);

@@ -152,8 +152,16 @@ impl Leaderless {
         }
     }
 
+    /// As the host has asked: about a chunk, and nothing twice.
+    pub(crate) fn write_some_oldest(&mut self, out: &mut Effects<Leaderless>) {
+        let (end, enough) = (out.reached(), self.log.written + self.config.chunk_bytes as u64);
+        while self.oldest_record().is_some_and(|at| at < end) && self.log.written < enough {
+            self.write_oldest(out);
+        }
+    }
+
     /// Writes what is oldest in the log once more, at its end.
-    pub(crate) fn write_oldest(&mut self, out: &mut Effects<Leaderless>) {
+    fn write_oldest(&mut self, out: &mut Effects<Leaderless>) {
         let Some(oldest) = self.log.oldest() else { return };
         match self.log.newest.get(&oldest) {
             Some((Thing::Key(place), _)) => self.write_key(&place.clone(), out),

@@ -8,9 +8,6 @@ use protocol::{Digest, Effects, Input, Instant, NodeId, Now, Position, Prng, Pro
 /// Whether an input changed anything, and why not.
 pub(crate) type Handled = Result<(), Ignored>;
 
-/// Records that a host may ask to have written once more, at a time.
-const SHORTEN: usize = 256;
-
 impl Protocol for Leaderless {
     type Config = Config;
     type Message = Message;
@@ -81,7 +78,7 @@ impl Leaderless {
             Request::Take { after, keys } => self.on_take(now, (after, keys), out),
             Request::Forget { attempt, keys } => self.on_forget(now, (attempt, &keys), out),
             Request::Shorten => {
-                (0..SHORTEN).for_each(|_| self.write_oldest(out));
+                self.write_some_oldest(out);
                 Ok(())
             }
         }

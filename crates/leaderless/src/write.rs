@@ -13,6 +13,11 @@ use clock::{Dot, Dots, Hybrid};
 use protocol::{Effects, Mutant, NodeId, NodeSet, Now};
 use stdx::{Bytes, WallClock};
 
+/// So many bytes of versions stand beside a new one at most.
+const BESIDE: usize = 32 << 20;
+/// Each counts as so many more than its value: empty ones are bounded, too.
+const EACH: usize = 32 << 10;
+
 /// What a client wants written.
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
@@ -83,9 +88,12 @@ impl Leaderless {
         let count =
             |versions: &[(&Dot, &Version)]| versions.iter().filter(|(_, v)| alive(v)).count();
         let (replaced, beside) = (count(&gone), count(&stay));
-        if beside >= self.config.max_siblings {
+        // All that stands travels together, deletions and what has expired as well.
+        let bytes: usize =
+            stay.iter().map(|(_, it)| EACH + it.value.as_ref().map_or(0, |it| it.len())).sum();
+        if beside >= self.config.max_siblings || bytes > BESIDE {
             // Early: nothing was done.
-            let failure = Failure::Siblings(beside);
+            let failure = Failure::Siblings(if bytes > BESIDE { stay.len() } else { beside });
             return out.output_early(Output::Failed { context, failure });
         }
         let stamp = self.stamp.tick(now.wall);

@@ -148,6 +148,10 @@ impl Fields {
         while let Some(Value::Nil) = self.list.last() {
             self.list.pop();
         }
+        // It is charged by its length.
+        if self.list.capacity() > 4 * self.list.len() + 16 {
+            self.list.shrink_to(2 * self.list.len());
+        }
     }
 
     /// What follows the list becomes part of it.

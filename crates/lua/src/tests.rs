@@ -295,3 +295,28 @@ fn a_program_gives_the_same_result_twice() {
     }
     assert!(fine > 500 && failed > 100, "{fine} and {failed}");
 }
+
+#[test]
+fn a_long_constructor_goes_on_behind_a_call() {
+    let source = format!("return #{{{}{}}}", "tostring(1),".repeat(50), "1,".repeat(65_536));
+    assert_eq!(run(&source), "65586");
+}
+
+/// Each took minutes or gigabytes within its limits.
+#[test]
+fn what_the_library_does_is_paid_for() {
+    const STEPS: &str = "!it takes too many steps";
+    for (source, end) in [
+        ("return ('a'):rep(4e5):find(('a'):rep(2e5) .. 'b', 1, true)", STEPS),
+        ("return ('a'):rep(1e5):find('[' .. ('b'):rep(1e5) .. 'a]*')", STEPS),
+        ("return ('a'):rep(1e5):find('[' .. ('b'):rep(1e5) .. 'a]-c')", STEPS),
+        ("return ('a'):rep(1e5):find('%f[' .. ('b'):rep(1e5) .. ']')", STEPS),
+        ("return ('x'):rep(2e5):gsub('^.*', ('%0'):rep(2e5))", "!it needs too much memory"),
+        (
+            "local s, n = (' '):rep(1e6), 0 return load(function() n = n + 1 return n < 9 and s or nil end)",
+            STEPS,
+        ),
+    ] {
+        assert_eq!(run(source), end, "{source}");
+    }
+}

@@ -82,6 +82,13 @@ pub enum Output {
         /// Whether everything before is to be written first (QUIT), or not (CLIENT KILL: its client may not read).
         flush: bool,
     },
+    /// Whether a client has yet to say who it is; none has unless this was said. Of such a one little is read.
+    Stranger {
+        /// The connection.
+        conn: ConnId,
+        /// From now on.
+        is: bool,
+    },
     /// For the engine of tables on disk, which carries out one after the other ([`storage::Engine`]). Its files
     /// are of no use to a later life.
     Table(Ask),

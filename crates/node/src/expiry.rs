@@ -13,6 +13,8 @@ const EXPIRY_PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT_PAUSE: Duration = Duration::from_millis(5);
 /// An entry removes a few keys and may bring a thousand, so up to so many ticks go together.
 const TICKS: usize = 256;
+/// Where each waits for its keys to be loaded, and requests behind them all.
+const TICKS_ON_DISK: usize = 8;
 
 impl Node {
     /// Commits the time, unless a tick is on its way. If this replica no longer leads, the reads that wait
@@ -22,8 +24,10 @@ impl Node {
             return;
         }
         let keys = self.groups[&id].machine.keys();
-        let due = keys.map_or(0, |it| it.db.due_upto(now.wall.millis(), TICKS * EXPIRE_PER_ENTRY));
-        let ticks = due.div_ceil(EXPIRE_PER_ENTRY).max(1);
+        let most = if self.on_disk.contains(&id) { TICKS_ON_DISK } else { TICKS };
+        let time = self.groups[&id].machine.time().millis();
+        let left_over = keys.map_or(0, |it| it.db.due_upto(time, most * EXPIRE_PER_ENTRY));
+        let ticks = left_over.div_ceil(EXPIRE_PER_ENTRY).max(1);
         let body = Body { session: None, epoch: 0, operation: Operation::Tick };
         let proposed = self.propose(now, id, vec![body; ticks], out);
         let group = self.groups.get_mut(&id).expect("just seen");

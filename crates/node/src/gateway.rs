@@ -102,6 +102,8 @@ pub(crate) struct Gateway {
     pub(crate) settings: BTreeMap<&'static str, String>,
     /// What users were not allowed, the newest first.
     pub(crate) denied: VecDeque<acl::Refused>,
+    /// The last entry of the catalog that was about users.
+    pub(crate) users_changed: u64,
     /// Who keeps what it has read.
     pub(crate) tracked: tracking::Tracked,
     /// Who listens to channels.
@@ -179,6 +181,8 @@ pub(crate) struct Conn {
     /// That deadline, while the first of them is being taken.
     pub(crate) limit: Option<Instant>,
     pub(crate) closing: bool,
+    /// What the machine was told last: [`crate::Output::Stranger`].
+    pub(crate) is_stranger: bool,
     /// It says no more, and maybe reads no more.
     pub(crate) ended: bool,
     /// Bytes handed over and not yet reported as written.
@@ -210,6 +214,8 @@ pub(crate) struct Busy {
     pub(crate) what: What,
     /// The commands under way, to be answered, or taken anew if routing has changed.
     pub(crate) commands: Vec<Args>,
+    /// What is taken anew instead, if the client has said more around the command.
+    pub(crate) said: Option<Box<Args>>,
     pub(crate) parts: Vec<Part>,
     pub(crate) since: Instant,
     pub(crate) deadline: Instant,

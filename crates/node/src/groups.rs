@@ -294,6 +294,9 @@ impl Node {
             if group.raft.is_leading() {
                 group.heat.note(now, &proposal.body.operation, true);
             }
+            if proposal.body.operation.is_about_users() {
+                self.gateway.users_changed = entry.index;
+            }
             let news = group.machine.take_news();
             group.applied_term = entry.term;
             applied = true;

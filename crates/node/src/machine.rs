@@ -19,7 +19,6 @@ mod waiters;
 
 pub(crate) use fences::{CLOSED, Fences};
 use rehearsal::Stage;
-pub(crate) use replies::weight;
 use replies::{Replies, memorable};
 pub(crate) use waiters::Waiters;
 

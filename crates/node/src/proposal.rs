@@ -233,6 +233,11 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// Whether it changes who may do what.
+    pub(crate) fn is_about_users(&self) -> bool {
+        matches!(self, Operation::Catalog(change) if matches!(**change, Change::Users { .. }))
+    }
+
     /// As a leader proposes it that has no memory to spare.
     pub(crate) fn without_room(self) -> Operation {
         match self {

@@ -2,6 +2,7 @@
 //! same state machine, so what it becomes is what the replicas were.
 
 use crate::backup::{Logged, logged};
+use crate::contract::TableKind;
 use crate::machine::Machine;
 use crate::proposal::Proposal;
 use core::fmt;
@@ -58,9 +59,13 @@ impl fmt::Display for ReplayError {
 impl std::error::Error for ReplayError {}
 
 impl Replay {
-    /// From the first piece of a full backup.
-    pub fn begin(header: &[u8], term: u64) -> Result<Replay, ReplayError> {
-        let machine = Machine::stage(header, Db::default(), Planted::NONE)?;
+    /// From the first piece of a full backup, of a keyspace with such a table.
+    pub fn begin(header: &[u8], term: u64, table: TableKind) -> Result<Replay, ReplayError> {
+        let db = match table {
+            TableKind::Memory => Db::default(),
+            TableKind::Disk => Db::as_if_on_disk(),
+        };
+        let machine = Machine::stage(header, db, Planted::NONE)?;
         if machine.keys().is_none() {
             return Err(ReplayError::NotAKeyspace);
         }

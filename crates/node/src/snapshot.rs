@@ -165,6 +165,7 @@ impl Node {
         if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }
+        self.wake_pinning(now);
         if let Some(pinning) = self.pinning(floor)
             && self.is_unoccupied(pinning)
         {
@@ -301,6 +302,7 @@ impl Node {
         self.keep_from(id, first, bytes, out);
         if id == crate::CATALOG_GROUP {
             self.create_quorums(now, out); // Some wait for it.
+            self.save_users(out);
         }
     }
 

@@ -43,6 +43,7 @@ mod partitions;
 mod peers;
 mod placement;
 mod pubsub;
+mod quorum_bounds;
 mod quorums;
 mod registers;
 mod reshard;

@@ -74,8 +74,10 @@ impl Raft {
         self.save_hard(out);
         let entries = self.log.from(after + 1, usize::MAX);
         if !entries.is_empty() {
+            assert_eq!(entries[0].index, after + 1, "what is rewritten leaves a gap");
             self.save_entries(entries, out);
         }
+        assert_eq!((self.kept.term, self.kept.vote), (self.term, self.vote), "rewritten otherwise");
         Ok(())
     }
 

@@ -153,7 +153,7 @@ impl Raft {
         }
     }
 
-    /// A stand-in that leads hands over as soon as it can. If it feeds no voter after some time, another may be able to.
+    /// A stand-in that leads hands over as soon as it can. If it feeds no voter after some time, another may.
     pub(crate) fn pass_on(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let Some(leader) = self.leads().filter(|it| self.is_stand_in() && it.handover.is_none())
         else {

@@ -85,13 +85,16 @@ pub(crate) fn admit<P: Served>(stream: Stream, address: String, shard: &Rc<Shard
     shard.clients.borrow_mut().insert(id, Rc::clone(&conn));
     let command = shard.max_value.saturating_add(COMMAND_ROOM);
     let limits = Limits { bulk: shard.max_value, command, ..Limits::default() };
-    let reader = Reader { reading, parser: Parser::new(limits), conn, open: true };
+    let reader = Reader { reading, parser: Parser::new(limits), conn, open: true, unfinished: 0 };
     tokio::task::spawn_local(reader.serve(Rc::clone(shard)));
 }
 
 /// A command may have this many bytes more than the longest value, all arguments together: it must fit a frame
 /// between nodes.
 const COMMAND_ROOM: usize = 32 << 20;
+
+/// So much of one command is read of a client that has yet to authenticate: Redis' ten arguments of 16 KiB.
+const STRANGER_BYTES: usize = 160 << 10;
 
 /// The reading half of a connection.
 struct Reader {
@@ -100,6 +103,8 @@ struct Reader {
     conn: Rc<Conn>,
     /// False once nothing more will be read: the client closed its half, or broke the protocol.
     open: bool,
+    /// Bytes read since the last read that finished a command.
+    unfinished: usize,
 }
 
 /// What one read brought.
@@ -116,6 +121,11 @@ impl Reader {
         shard.ask(Request::Open { conn: conn.id, address }).await;
         let mut last_words = None;
         while !conn.over() {
+            // An AUTH before that command may not be answered yet.
+            let is_suspect = conn.is_stranger.get() && self.unfinished > STRANGER_BYTES;
+            if is_suspect && self.open && conn.answered() {
+                (self.open, last_words) = (false, Some(ProtocolError::UnauthenticatedBulkLength));
+            }
             if !self.open && conn.answered() {
                 if let Some(error) = last_words.take() {
                     conn.say(format!("-ERR {error}\r\n").into_bytes());
@@ -129,7 +139,7 @@ impl Reader {
             if conn.take_report() {
                 shard.ask(Request::Written { conn: conn.id }).await;
             }
-            let read = self.open && conn.may_read() && !shard.draining.get();
+            let read = self.open && !is_suspect && conn.may_read() && !shard.draining.get();
             conn.reading.set(read);
             tokio::select! {
                 arrived = self.read(&shard), if read => match arrived {
@@ -154,7 +164,9 @@ impl Reader {
         if arrived.bytes == 0 || arrived.error.is_some() {
             self.open = false;
         }
+        self.unfinished += arrived.bytes;
         if !arrived.commands.is_empty() {
+            self.unfinished = 0;
             self.conn.asked(arrived.commands.len(), arrived.bytes);
             shard.ask(Request::Commands { conn: self.conn.id, commands: arrived.commands }).await;
         }

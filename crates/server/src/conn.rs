@@ -113,6 +113,8 @@ pub(crate) struct Conn {
     dirty: Cell<bool>,
     /// Whether the task waits for the client; if so, replies that fit the socket need not wake it.
     pub(crate) reading: Cell<bool>,
+    /// Whether the node says that the client has yet to authenticate.
+    pub(crate) is_stranger: Cell<bool>,
 }
 
 impl Conn {
@@ -132,6 +134,7 @@ impl Conn {
             broken: Cell::new(false),
             dirty: Cell::new(false),
             reading: Cell::new(false),
+            is_stranger: Cell::new(false),
         }
     }
 

@@ -398,6 +398,9 @@ impl<P: Served> Turns<P> {
                     self.written.push(conn);
                 }
             }
+            Output::Stranger { conn, is } => {
+                of(conn).iter().for_each(|conn| conn.is_stranger.set(is));
+            }
             Output::Close { conn, flush } => {
                 let Some(conn) = of(conn) else { return self.shard.lines.close(conn) };
                 if !flush {

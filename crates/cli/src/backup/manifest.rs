@@ -57,7 +57,7 @@ impl File {
 }
 
 impl Manifest {
-    /// Whether a full state of this cluster and position may follow what there is; its file is named after the position.
+    /// Whether a full state of this cluster and position may follow what there is: the position names its file.
     pub(crate) fn admits(&self, cluster: &str, index: u64) -> Result<(), Failure> {
         let last = self.last();
         if cluster != self.cluster {

@@ -4,6 +4,7 @@ use super::chunks::{Kind, Reader};
 use super::manifest::{File, Manifest};
 use crate::Failure;
 use node::Replay;
+use node::contract::TableKind;
 use std::io::BufReader;
 use std::path::Path;
 use stdx::Planted;
@@ -37,12 +38,16 @@ pub(crate) fn state(
     planted: Planted,
 ) -> Result<Replay, Failure> {
     let chain = manifest.chain(at)?;
+    let table =
+        if manifest.contract.contains("TABLE disk") { TableKind::Disk } else { TableKind::Memory };
     let mut state: Option<Replay> = None;
     for file in chain {
         let term = file.term;
         chunks(dir, file, planted, |number, chunk| {
             match &mut state {
-                None if number == 0 => state = Some(Replay::begin(&chunk, term).map_err(text)?),
+                None if number == 0 => {
+                    state = Some(Replay::begin(&chunk, term, table).map_err(text)?);
+                }
                 None => return Err("no state to add to".into()),
                 Some(state) if file.kind == Kind::Full => state.load(&chunk).map_err(text)?,
                 Some(state) => state.apply(&chunk, at).map_err(text)?,

@@ -167,9 +167,12 @@ fn hrandfield(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let Some(hash) = db.collection::<Hash>(args.get(1))? else {
         return Ok(choice.count.map_or(Reply::Null, |_| Reply::Array(Vec::new())));
     };
-    let bytes = |at| hash.0.get(at).iter().map(|part| part.len()).sum();
-    let chosen = choice.of(db, hash.len(), bytes)?;
-    let mut chosen = chosen.into_iter().map(|at| hash.0.get(at).map(Reply::bulk));
+    let shown = |at| {
+        let [field, value] = hash.0.get(at);
+        [field, if choice.with { value } else { &[] }]
+    };
+    let chosen = choice.of(db, hash.len(), |at| shown(at).iter().map(|part| part.len()).sum())?;
+    let mut chosen = chosen.into_iter().map(|at| shown(at).map(Reply::bulk));
     Ok(match choice.count {
         None => chosen.next().map_or(Reply::Null, |[field, _]| field),
         Some(_) if choice.with => Reply::Pairs(chosen.map(Into::into).collect()),

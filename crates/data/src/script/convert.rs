@@ -120,6 +120,7 @@ fn unweighed(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
         return Some(Reply::Double(lua::general(number, 17, false)));
     }
     if let Value::Table(map) = table.field("map") {
+        *left = left.checked_sub(map.len())?; // What was removed from a list must be passed.
         let mut pairs = Vec::new();
         let mut key = Value::Nil;
         while let Some((next, value)) = map.next(&key) {
@@ -129,6 +130,7 @@ fn unweighed(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
         return Some(Reply::Map(pairs));
     }
     if let Value::Table(set) = table.field("set") {
+        *left = left.checked_sub(set.len())?;
         let (mut members, mut key) = (Vec::new(), Value::Nil);
         while let Some((next, _)) = set.next(&key) {
             members.push(convert(&next, depth + 1, left)?);

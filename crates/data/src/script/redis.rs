@@ -240,6 +240,10 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         match answer {
             _ if self.unready => Err(Fault::Spent("what it read is being made ready")),
             _ if budget.is_some_and(Budget::is_spent) => Err(Fault::Spent("it is not rehearsed")),
+            // Its parts may be one value, shared; the script would get a copy of each.
+            Ok(reply) if reply.weight() > super::LIMITS.bytes => {
+                Err(Fault::Spent("a reply is too long for it"))
+            }
             Ok(reply) => Ok(value(heap, reply, self.resp3)),
             Err(text) => Ok(error(heap, &text)),
         }

@@ -72,6 +72,11 @@ fn one_long_string_is_not_copied_without_end() {
             "local t={} for i=1,500 do t[i]=s end return redis.call('exists',unpack(t))",
             "longer than",
         ),
+        (
+            "local h={} for i=1,1e5 do h[i]=1 end for i=1,1e5-1 do h[i]=nil end \
+             local e,t={set=h},{} for i=1,1e5 do t[i]=e end return t",
+            "stack limit",
+        ),
         ("while true do redis.pcall('nothing',s) end", "too many bytes"),
     ] {
         let command = ["EVAL", &format!("local s=('x'):rep(1e6) {script}"), "0"].iter().collect();

@@ -307,6 +307,9 @@ impl Compiler<'_> {
         let (mut waiting, mut more) = (0, None);
         while !self.is("}") {
             more = None; // What may be more values is one, unless it is the last.
+            if waiting == TOGETHER {
+                self.flush(&mut waiting, false);
+            }
             let named =
                 matches!(self.token, Token::Name(_)) && *self.look_ahead()? == Token::Word("=");
             if named || self.is("[") {
@@ -328,9 +331,6 @@ impl Compiler<'_> {
                 more = if let Exp::Many(at) = exp { Some(at) } else { None };
                 self.push(exp)?;
                 waiting += 1;
-                if waiting == TOGETHER && more.is_none() {
-                    self.flush(&mut waiting, false);
-                }
             }
             if !self.take(",")? && !self.take(";")? {
                 break;

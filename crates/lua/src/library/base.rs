@@ -144,7 +144,7 @@ fn load(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
         let piece = vm.call(function, Vec::new())?.into_iter().next().unwrap_or(Value::Nil);
         match piece.to_bytes() {
             Some(piece) if !piece.is_empty() => {
-                vm.room(source.len() + piece.len())?;
+                vm.spend(piece.len())?; // The heap does not know of it, and `function` may load, too.
                 source.extend_from_slice(&piece);
             }
             None if !piece.is_nil() => {

@@ -71,6 +71,7 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
                         return fail("missing '[' after '%f' in pattern");
                     }
                     let end = self.end_of_class(set)?;
+                    self.vm.spend((end - set) / 8)?;
                     let before = at.checked_sub(1).map_or(0, |before| self.subject[before]);
                     let here = self.subject.get(at).copied().unwrap_or(0);
                     if self.in_set(before, set, end - 1) || !self.in_set(here, set, end - 1) {
@@ -85,7 +86,7 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
                 (b'$', None) => return Ok((at == self.subject.len()).then_some(at)),
                 _ => {
                     let end = self.end_of_class(from)?;
-                    let here = self.fits(at, from, end);
+                    let here = self.fits(at, from, end)?;
                     match self.pattern.get(end) {
                         Some(b'?') => {
                             if here && let Some(found) = self.matches(at + 1, end + 1)? {
@@ -127,14 +128,15 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
     }
 
     /// Whether the byte at `at` is of the class between `from` and `end`.
-    fn fits(&self, at: usize, from: usize, end: usize) -> bool {
-        let Some(byte) = self.subject.get(at).copied() else { return false };
-        match self.pattern[from] {
+    fn fits(&mut self, at: usize, from: usize, end: usize) -> Result<bool, Fault> {
+        self.vm.spend((end - from) / 8)?;
+        let Some(byte) = self.subject.get(at).copied() else { return Ok(false) };
+        Ok(match self.pattern[from] {
             b'.' => true,
             b'%' => is_of(byte, self.pattern[from + 1]),
             b'[' => self.in_set(byte, from, end - 1),
             literal => literal == byte,
-        }
+        })
     }
 
     /// Whether a byte is in the set whose `[` and `]` are there.
@@ -165,7 +167,7 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
 
     fn longest(&mut self, at: usize, from: usize, end: usize) -> Match {
         let mut count = 0;
-        while self.fits(at + count, from, end) {
+        while self.fits(at + count, from, end)? {
             count += 1;
         }
         self.vm.spend(count)?;
@@ -185,7 +187,7 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
             if let Some(found) = self.matches(at, end + 1)? {
                 return Ok(Some(found));
             }
-            if !self.fits(at, from, end) {
+            if !self.fits(at, from, end)? {
                 return Ok(None);
             }
             at += 1;

@@ -107,7 +107,7 @@ fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
         vm.spend((text.len() - start) / 8)?;
         let found = match pattern.len() {
             0 => Some(0),
-            length => position(&text[start..], &pattern, length),
+            _ => position(vm, &text[start..], &pattern)?,
         };
         return Ok(match found {
             Some(at) => {
@@ -138,18 +138,16 @@ fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
 }
 
 /// Where `part` is in `text`. Candidates are found by their first byte.
-fn position(text: &[u8], part: &[u8], length: usize) -> Option<usize> {
-    let mut from = 0;
-    loop {
-        let at = from + text[from..].iter().position(|byte| *byte == part[0])?;
-        if text.len() - at < length {
-            return None;
+fn position(vm: &mut Vm<'_>, text: &[u8], part: &[u8]) -> Result<Option<usize>, Fault> {
+    for (at, there) in text.windows(part.len()).enumerate().filter(|(_, there)| there[0] == part[0])
+    {
+        let same = there.iter().zip(part).take_while(|(one, other)| one == other).count();
+        if same == part.len() {
+            return Ok(Some(at));
         }
-        if text[at..].starts_with(part) {
-            return Some(at);
-        }
-        from = at + 1;
+        vm.spend(same / 8)?;
     }
+    Ok(None)
 }
 
 /// The iterator's state is a table: subject, pattern, and where to go on.
@@ -229,7 +227,7 @@ fn replacement(
         Value::String(_) | Value::Number(_) => {
             let template = with.to_bytes().expect("it has some");
             vm.spend(template.len() / 16)?;
-            return fill(&template, &captures, whole);
+            return fill(vm, &template, &captures, whole);
         }
         function => vm.call(function, captures)?.into_iter().next().unwrap_or(Value::Nil),
     };
@@ -240,9 +238,10 @@ fn replacement(
     }
 }
 
-fn fill(template: &[u8], captures: &[Value], whole: &[u8]) -> Result<Vec<u8>, Fault> {
+fn fill(vm: &Vm<'_>, template: &[u8], captures: &[Value], whole: &[u8]) -> Result<Vec<u8>, Fault> {
     let (mut out, mut bytes) = (Vec::new(), template.iter());
     while let Some(byte) = bytes.next() {
+        vm.room(out.len())?;
         match (byte, if *byte == b'%' { bytes.next() } else { None }) {
             (b'%', Some(b'0')) => out.extend_from_slice(whole),
             (b'%', Some(digit)) if digit.is_ascii_digit() => {

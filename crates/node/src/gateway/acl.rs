@@ -2,6 +2,7 @@
 
 use super::Conn;
 use crate::api::ConnId;
+use crate::catalog::CATALOG_GROUP;
 use crate::catalog::Change;
 use crate::level::CALLERS;
 use crate::message::GroupId;
@@ -172,6 +173,9 @@ impl Node {
 
     /// Notes a refusal; the same once more only counts.
     fn deny(&mut self, now: Now, id: ConnId, (reason, object): (&str, String), user: String) {
+        /// So much of a name is kept: anybody may say one.
+        const KEPT: usize = 256;
+        let [object, user] = [object, user].map(|name| name.chars().take(KEPT).collect::<String>());
         let conn = &self.gateway.conns[&id];
         let client = conn.line(id, now).trim_end().to_owned();
         let context = match conn.busy {
@@ -199,7 +203,8 @@ impl Node {
     }
 
     /// Whose user is gone, goes; a new `default` asks for passwords anew only of who comes.
-    pub(crate) fn follow_users(&mut self) {
+    pub(crate) fn follow_users(&mut self, out: &mut Effects<Node>) {
+        self.save_users(out);
         // Nor does anybody go on listening to what has been taken from its user.
         let gone = |conn: &Conn| match self.catalog().user(&conn.user) {
             None => conn.user != DEFAULT,
@@ -215,6 +220,17 @@ impl Node {
         for id in orphans {
             self.conn(id).closing = true;
             self.gateway.ready.push_back(id);
+            // It is closed when its request is answered, which for one that waits may be never.
+            self.gateway.unlisten(id);
+            self.ended(id, out);
+        }
+    }
+
+    /// Sees to it that a snapshot of the catalog has the users as they are. A node that starts knows no more until a
+    /// majority is there, and lets clients in all the same.
+    pub(crate) fn save_users(&mut self, out: &mut Effects<Node>) {
+        if self.groups[&CATALOG_GROUP].raft.mark().index < self.gateway.users_changed {
+            self.snapshot_now(CATALOG_GROUP, out);
         }
     }
 

@@ -126,14 +126,19 @@ impl Node {
         self.leave_dropped(now, out);
     }
 
-    /// Requests to groups that are no more. What may have been done there is unknown, and its deadline will say so.
+    /// Requests to groups that are no more. What may have been done there is unknown, and its deadline will say so;
+    /// who waits for an element may have none.
     fn leave_dropped(&mut self, now: Now, out: &mut Effects<Node>) {
-        let epoch = self.catalog().epoch;
-        let ops = self.gateway.ops.iter();
-        let lost = ops.filter(|(_, op)| !(op.write && op.sent) && self.catalog().is_past(op.group));
-        let lost: Vec<u64> = lost.map(|(number, _)| *number).collect();
-        for number in lost {
-            self.resolve(now, number, Outcome::Stale(epoch), out);
+        const ENDED: &str = "UNKNOWN outcome: the partition has ended while this waited";
+        let outcome = |op: &super::Op| match op.operation {
+            _ if !(op.write && op.sent) => Some(Outcome::Stale(self.catalog().epoch)),
+            Operation::Wait { .. } => Some(Outcome::Done(vec![Reply::err(ENDED)])),
+            _ => None,
+        };
+        let past = self.gateway.ops.iter().filter(|(_, op)| self.catalog().is_past(op.group));
+        let lost: Vec<_> = past.filter_map(|(number, op)| Some((*number, outcome(op)?))).collect();
+        for (number, outcome) in lost {
+            self.resolve(now, number, outcome, out);
         }
     }
 }

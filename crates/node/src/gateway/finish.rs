@@ -131,6 +131,7 @@ impl Node {
         };
         if busy.parts.len() == 1 || busy.commands.iter().all(reads) {
             busy.what = What::Epoch { epoch, fresh: false };
+            busy.said.take().into_iter().for_each(|said| busy.commands = vec![*said]);
             conn.tracking.iter_mut().for_each(Tracking::again);
             let others = core::mem::take(&mut busy.parts);
             for number in others.into_iter().filter_map(|part| part.op) {
@@ -159,7 +160,7 @@ impl Node {
                 let replies = &busy.parts[0].replies;
                 let done = replies.len().min(busy.commands.len());
                 // Room for all of them at once; a line's marks and length take a little more.
-                conn.out.reserve(replies.iter().map(|it| crate::machine::weight(it) + 8).sum());
+                conn.out.reserve(replies.iter().map(|it| it.weight() + 8).sum());
                 let all = replies[..done].iter().enumerate();
                 all.for_each(|(place, reply)| conn.reply_with_evidence(place, reply));
                 // The batch ended early because its replies are long: the rest goes on its own.

@@ -252,7 +252,7 @@ impl Node {
         self.follow_nodes(now, out);
         self.follow_moves(now, out);
         self.follow_keyspaces(now, out);
-        self.follow_users();
+        self.follow_users(out);
         self.follow_keys();
         self.gateway.notified = self.catalog().notified();
         self.create_replicas(now, out);

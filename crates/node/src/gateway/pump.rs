@@ -53,12 +53,14 @@ impl Node {
             requeued: None,
             limit: None,
             closing: false,
+            is_stranger: false,
             ended: false,
             given: 0,
             reported: None,
             out: Vec::new(),
             answered: 0,
         };
+        self.gateway.ready.extend((!conn.authenticated).then_some(id));
         self.gateway.conns.insert(id, conn);
     }
 
@@ -135,6 +137,10 @@ impl Node {
         }
         let conn = self.gateway.conns.get_mut(&id).expect("still open");
         self.gateway.counters.commands += conn.answered as u64;
+        if conn.is_stranger == conn.authenticated {
+            conn.is_stranger = !conn.authenticated;
+            out.output_early(Output::Stranger { conn: id, is: conn.is_stranger }); // It promises nothing.
+        }
         conn.flush(id, out);
         if conn.closing && conn.busy.is_none() {
             out.output_early(Output::Close { conn: id, flush: true }); // Everything before was handed over.
@@ -318,7 +324,8 @@ impl Node {
         let whole = conn.timeout.unwrap_or(self.config.request_timeout);
         let deadline = conn.limit.take().unwrap_or(now.mono + whole);
         assert!(conn.busy.is_none(), "a connection waits for one thing at a time");
-        conn.busy = Some(Busy { what, commands, parts: Vec::new(), since: now.mono, deadline });
+        conn.busy =
+            Some(Busy { what, commands, said: None, parts: Vec::new(), since: now.mono, deadline });
         self.gateway.deadlines.insert((deadline, id));
         self.arm_deadlines();
     }

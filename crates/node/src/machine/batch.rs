@@ -1,7 +1,7 @@
 //! A connection's commands and transactions, executed in order.
 
 use super::replies::Together;
-use super::{Keys, Replies, Stage, weight};
+use super::{Keys, Replies, Stage};
 use crate::proposal::Item;
 use crate::tables::out_of_memory;
 use crate::user::User;
@@ -176,7 +176,7 @@ impl Keys {
                     item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args))
                 }
             };
-            caller.spend(0, weight(&reply));
+            caller.spend(0, reply.weight());
             let effects = core::mem::take(&mut caller.effects);
             if let Some(stage) = &mut stage {
                 // Who waits is served as the replicas will, which see the effects only.

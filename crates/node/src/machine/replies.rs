@@ -28,7 +28,7 @@ impl Replies {
     }
 
     pub(super) fn push(&mut self, reply: Reply) {
-        let weight = weight(&reply);
+        let weight = reply.weight();
         self.bytes += weight;
         self.list.push(if weight > self.longest { too_long(weight, self.longest) } else { reply });
     }
@@ -48,12 +48,12 @@ pub(super) struct Together {
 
 impl Together {
     pub(super) fn new(db: &Db) -> Together {
-        let bytes = weight(&Reply::Array(Vec::new()));
+        let bytes = Reply::Array(Vec::new()).weight();
         Together { list: Vec::new(), bytes, longest: db.max_value() + LONGEST_REPLY }
     }
 
     pub(super) fn with(mut self, reply: Reply) -> Together {
-        self.bytes += weight(&reply);
+        self.bytes += reply.weight();
         if self.bytes <= self.longest {
             self.list.push(reply);
         }
@@ -74,26 +74,9 @@ impl Together {
 pub(super) fn memorable(outcome: &Outcome) -> Outcome {
     const KEPT: usize = 16 << 10;
     match outcome {
-        Outcome::Done(replies) if replies.iter().map(weight).sum::<usize>() > KEPT => {
+        Outcome::Done(replies) if replies.iter().map(Reply::weight).sum::<usize>() > KEPT => {
             Outcome::Forgotten
         }
         outcome => outcome.clone(),
     }
-}
-
-/// About how many bytes a reply takes.
-pub(crate) fn weight(reply: &Reply) -> usize {
-    const FIXED: usize = 8;
-    FIXED
-        + match reply {
-            Reply::Bulk(bytes) => bytes.len(),
-            Reply::Simple(text) => text.len(),
-            Reply::Error(text) => text.len(),
-            Reply::Array(replies) | Reply::Set(replies) => replies.iter().map(weight).sum(),
-            Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::Named(pairs) => {
-                pairs.iter().map(|(k, v)| weight(k) + weight(v)).sum()
-            }
-            Reply::Verbatim(text) | Reply::Double(text) => text.len(),
-            Reply::Int(_) | Reply::Null | Reply::NullArray | Reply::Bool(_) => 0,
-        }
 }

@@ -267,9 +267,10 @@ impl Keys {
         }
         let mut ready: VecDeque<Bytes> = data::command_keys(args).map(Bytes::from).collect();
         let scripted = data::lookup(args.name()).is_some_and(|spec| spec.group == Group::Scripting);
-        let emptied = args.name().to_ascii_lowercase().starts_with(b"flush");
-        if (emptied || scripted) && !self.db.misses() {
-            // It may have changed keys that it does not name. On disk they are not at hand, and a script cannot.
+        let flushes = args.name().to_ascii_lowercase().starts_with(b"flush");
+        if flushes && self.db.was_cleared_by(cx.index) || scripted && !self.db.misses() {
+            // It may have changed keys that it does not name. A script cannot if its table is on disk: they are not
+            // at hand, unless it was just emptied.
             ready = self.waiters.by_key.keys().cloned().collect();
         }
         let one = self.db.planted().is(Mutant::EntryWakesOne);

@@ -82,6 +82,8 @@ use wire::resp::Args;
 
 /// At most so much is logged between two places of which it is noted how much had been.
 const STRIDE: u64 = 1 << 20;
+/// Between two parts of what a core writes once more.
+const PAUSE: Duration = Duration::from_millis(1);
 /// A node's writes to the registers of one partition, in one life, are counted in so many bits.
 const SEQUENCE_BITS: u32 = 40;
 
@@ -340,6 +342,7 @@ impl Node {
         self.weigh_quorum(id);
         if out.reached() > before {
             self.quorums.mark(before, logged, &self.config);
+            self.wake_pinning(now);
         }
         if released && self.quorums.trim() {
             self.release_log(out);
@@ -386,20 +389,24 @@ impl Node {
         self.drive_quorum(now, id, due, out);
         if self.pins_log(id) {
             self.drive_quorum(now, id, shorten, out);
-            let soon = now.mono + Duration::from_millis(1);
-            let next = self.timers.get(Timer::Quorum(id)).map_or(soon, |at| at.min(soon));
-            self.timers.set(Timer::Quorum(id), Some(next));
         }
         self.settle_quorums(now, out);
+    }
+
+    /// More was logged. An idle core has no deadline, and would keep the log for ever.
+    pub(crate) fn wake_pinning(&mut self, now: Now) {
+        if let Some((_, id)) = self.quorums.oldest().filter(|(_, id)| self.pins_log(*id)) {
+            self.timers.no_later(Timer::Quorum(id), now.mono + PAUSE);
+        }
     }
 
     fn pins_log(&self, id: GroupId) -> bool {
         let Some((oldest, _)) = self.quorums.oldest().filter(|(_, whose)| *whose == id) else {
             return false;
         };
-        let marks = self.quorums.marks.iter().rev();
-        let before =
-            marks.clone().find(|(at, _)| *at <= oldest).map_or(self.logged, |(_, logged)| *logged);
+        let marks = &self.quorums.marks;
+        let mark = marks.partition_point(|(at, _)| *at <= oldest).checked_sub(1);
+        let before = mark.map_or(self.logged, |mark| marks[mark].1);
         let kept = self.quorums.members[&id].core.log_weight();
         self.logged - before > 4 * self.config.snapshot_bytes.max(kept)
     }

@@ -167,6 +167,7 @@ impl Node {
                 };
                 let parts = groups.into_iter().map(share).collect();
                 self.wait(now, id, What::Spread(merge, None), vec![command]);
+                self.conn(id).busy.as_mut().expect("it waits").said = Some(Box::new(args));
                 self.send_parts(now, id, write, parts, out);
                 Ok(())
             }
@@ -351,7 +352,8 @@ impl Node {
                 Said::Versions(output) => self.versions_answer(group, output),
                 Said::Registers(output) => register::answer(output),
             };
-            let part = self.quorums.asked.remove(&context).expect("it answers what it was asked");
+            // What was given up is forgotten whenever a replica goes.
+            let Some(part) = self.quorums.asked.remove(&context) else { continue };
             if !self.gateway.ops.contains_key(&part.number) {
                 self.quorums.running.remove(&part.number); // Given up, or its client is gone.
                 continue;
@@ -366,7 +368,9 @@ impl Node {
                 self.ask_core(now, group, Part { key: *key, ..part }, plan, out);
             }
             self.quorum_answered(now, part);
-            self.go_on_running(now, part.number, out);
+            if self.quorums.command(part).is_none() {
+                self.go_on_running(now, part.number, out);
+            }
         }
     }
 
@@ -402,7 +406,7 @@ impl Node {
         let Command::Asked(plan, answers) = &mut running.commands[command] else {
             return Vec::new();
         };
-        if before.is_empty() || answers.iter().any(Option::is_none) {
+        if before.is_empty() || answers.iter().rev().any(Option::is_none) {
             return Vec::new();
         }
         let mut missed = Vec::new();
@@ -422,7 +426,8 @@ impl Node {
         let keyspace = &self.quorums.members[&running.group].info.keyspace;
         let command = &mut running.commands[part.command];
         let Command::Asked(plan, answers) = command else { return };
-        if answers.iter().any(Option::is_none) {
+        // From the end: they come about in order.
+        if answers.iter().rev().any(Option::is_none) {
             return;
         }
         let failed = failed(&keyspace.name, plan, answers);

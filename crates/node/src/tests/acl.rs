@@ -175,6 +175,39 @@ fn a_changed_default_holds_for_who_comes() {
     assert_eq!(back, catalog);
 }
 
+/// Without a majority a node knows no more of the catalog than its snapshot.
+#[test]
+fn a_password_holds_from_the_start_of_a_node() {
+    let mut trio = Trio::new();
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["ACL SETUSER default resetpass >secret"]), "+OK");
+    trio.turns(100);
+    trio.cut = Some(NodeId(2));
+    trio.start_again(1, config(2));
+    assert_eq!(trio.run(1, 1, &["PING"]), "-NOAUTH Authentication required.");
+}
+
+#[test]
+fn a_user_that_is_deleted_while_it_waits_hears_and_takes_nothing_more() {
+    let mut trio = Trio::new();
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["ACL SETUSER u on >p ~* &* +@all"]), "+OK");
+    trio.run(0, 2, &["AUTH u p", "HELLO 3", "PSUBSCRIBE *"]);
+    trio.commands(0, 2, &["BLPOP q 0"]);
+    trio.turns(100);
+    assert_eq!(trio.run(0, 1, &["ACL DELUSER u"]), ":1");
+    trio.turns(100);
+    assert_eq!(trio.run(0, 1, &["PUBLISH news secret", "RPUSH q 1", "LLEN q"]), ":0 :1 :1");
+}
+
+#[test]
+fn the_log_of_refusals_keeps_no_long_names() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &[&format!("AUTH {} x", "u".repeat(100_000))]);
+    let log = trio.run(0, 1, &["ACL LOG"]);
+    assert!(log.contains("uuu") && log.len() < 2_000, "{} bytes", log.len());
+}
+
 #[test]
 fn atoll_reaches_no_key_that_its_user_may_not() {
     let mut trio = Trio::with_cart("");

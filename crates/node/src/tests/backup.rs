@@ -2,6 +2,7 @@
 //! meanwhile; what is filled is not seen before it is whole.
 
 use super::{Trio, config, on_disk};
+use crate::contract::TableKind;
 use crate::machine::Machine;
 use crate::proposal::Proposal;
 use crate::{ConnId, DEFAULT_GROUP, GroupId, Replay, Request};
@@ -18,6 +19,7 @@ pub(super) struct Taken {
     term: u64,
     tail: String,
     keys: u64,
+    on_disk: bool,
     header: Vec<u8>,
     pub(super) chunks: Vec<Vec<u8>>,
     entries: Vec<Vec<u8>>,
@@ -31,6 +33,7 @@ impl Taken {
             term: count(said, "term"),
             tail: word(&said["tail"]),
             keys: count(said, "keys"),
+            on_disk: word(&said["contract"]).contains("TABLE disk"),
             header: blob(said),
             ..Taken::default()
         }
@@ -38,7 +41,9 @@ impl Taken {
 
     /// The state as of `at`, as `atoll restore` makes it.
     pub(super) fn at(&self, at: u64) -> Result<Replay, String> {
-        let mut replay = Replay::begin(&self.header, self.term).map_err(|e| e.to_string())?;
+        let table = if self.on_disk { TableKind::Disk } else { TableKind::Memory };
+        let mut replay =
+            Replay::begin(&self.header, self.term, table).map_err(|e| e.to_string())?;
         for chunk in &self.chunks {
             replay.load(chunk).map_err(|e| e.to_string())?;
         }
@@ -576,4 +581,15 @@ fn a_chunk_that_is_refused_does_not_move_the_time() {
     let said = trio.run(0, 1, &[&format!("ATOLL RESTORE CHUNK default 1 0 {} x", u64::MAX)]);
     assert!(said.starts_with("-ERR restore: chunk 0"), "{said}");
     assert_eq!(trio.run(0, 1, &["SET a 1 EXAT 4000000000", "GET a"]), "+OK $1 1");
+}
+
+#[test]
+fn what_a_table_on_disk_has_refused_is_not_done_by_its_backup() {
+    let mut trio = Trio::with(256 << 10, |n| on_disk(roomy(n)));
+    trio.run(0, 1, &["RPUSH l 1 2"]);
+    let mut taken = trio.backup(0, "default", |_| ()).unwrap();
+    assert!(trio.run(0, 1, &["SORT l BY w* STORE sorted"]).starts_with("-CROSSSLOT"));
+    let at = taken.index;
+    let end = trio.add(0, "default", &mut taken, at).unwrap();
+    assert_eq!(taken.at(end).unwrap().keys(), 1);
 }

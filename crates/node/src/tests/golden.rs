@@ -454,7 +454,8 @@ fn restored_from(bytes: &[u8]) {
         machine.check();
     }
     let empty = Machine::keyspace(data::Db::default(), Planted::NONE).freeze();
-    let mut replay = Replay::begin(&empty, 0).expect("it is ours");
+    let mut replay =
+        Replay::begin(&empty, 0, crate::contract::TableKind::Memory).expect("it is ours");
     let _ = replay.apply(bytes, u64::MAX);
 }
 

@@ -36,6 +36,12 @@ fn a_flush_that_is_not_done_looks_at_no_key_on_disk() {
     }
     assert_eq!(trio.run(0, 1, &["FLUSHDB never"]), "-ERR syntax error");
     assert_eq!(trio.run(0, 1, &["RPUSH q 1", "LLEN q"]), ":1 :0");
+    // One that is done is heard of.
+    trio.run(0, 1, &["XGROUP CREATE s g 0 MKSTREAM"]);
+    trio.commands(0, 2, &["XREADGROUP GROUP g c BLOCK 0 STREAMS s >"]);
+    trio.turns(100);
+    assert_eq!(trio.run(0, 1, &["FLUSHDB"]), "+OK");
+    assert!(trio.given(0, 2).starts_with("-UNBLOCKED"));
 }
 
 #[test]
@@ -96,4 +102,30 @@ fn keys_that_fall_due_together_are_soon_gone() {
     for (host, _) in &trio.nodes {
         assert_eq!(host.core().groups[&DEFAULT_GROUP].machine.keys().unwrap().db.len(), 0);
     }
+}
+
+/// Rounding makes the sine of half the way round the earth more than 1.
+#[test]
+fn the_antipode_has_a_distance() {
+    let mut trio = Trio::with(1 << 20, plain);
+    let search = "GEOSEARCHSTORE d g FROMLONLAT -89.99999731779099 -57.304462687965689 BYBOX 50000 50000 km STOREDIST";
+    assert_eq!(trio.run(0, 1, &["GEOADD g 90 57.304462689300237 m", search]), ":1 :1");
+    let said = trio.run(0, 1, &["ZSCORE d m"]);
+    assert!(said.contains(" 2.00207"), "{said}");
+}
+
+#[test]
+fn names_of_fields_do_not_weigh_what_their_values_do() {
+    let mut trio = Trio::with(1 << 20, plain);
+    trio.run(0, 1, &[&format!("HSET h f {}", "v".repeat(1 << 20))]);
+    assert!(trio.run(0, 1, &["HRANDFIELD h -200"]).starts_with("*200 $1 f"));
+}
+
+#[test]
+fn a_reply_that_a_script_has_no_room_for_is_not_copied() {
+    let mut trio = Trio::with(1 << 20, plain);
+    let script = "local t={} for i=1,7999 do t[i]=KEYS[1] end return #redis.call('MGET',unpack(t))";
+    trio.run(0, 1, &["SETRANGE k 1000000 x"]);
+    let said = trio.run_all(0, ConnId(1), vec![["EVAL", script, "1", "k"].into_iter().collect()]);
+    assert!(said.contains("a reply is too long for it"), "{said}");
 }

@@ -303,3 +303,17 @@ fn who_waits_for_a_group_hears_that_it_is_gone() {
         "*-1 +OK +QUEUED *1 *-1"
     );
 }
+
+#[test]
+fn who_waits_is_told_of_a_drop_that_its_node_has_missed() {
+    let mut trio = settled();
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE a", "KEYSPACE LEADER a TO 1"]), "+OK +OK");
+    trio.send(2, 1, "BLPOP a:q 0");
+    trio.cut = Some(NodeId(3));
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE DROP a"]), "+OK");
+    trio.turns(100);
+    trio.cut = None;
+    trio.turns(5_000);
+    assert_eq!(trio.given(2, 1), "-UNKNOWN outcome: the partition has ended while this waited");
+}

@@ -27,7 +27,8 @@
 //!
 //! **Only a header's sector begins with the magic.** Recovery looks for headers in every sector of a torn batch and of
 //! what a recycled file holds from before, and clients choose those bytes. If a sector of a content would begin so,
-//! the first eight bytes of all its sectors are XORed with a mask under which none does. Checksums are of what is on disk.
+//! the first eight bytes of all its sectors are XORed with a mask under which none does.
+//! Checksums are of what is on disk.
 
 use super::{GroupMask, LogError};
 use crate::{crc32c, crc32c_append};

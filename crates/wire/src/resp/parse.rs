@@ -16,25 +16,16 @@ pub struct Limits {
     pub multibulk: usize,
     /// The longest command, all arguments together; Redis' `client-query-buffer-limit`.
     pub command: usize,
-    /// Whether the client has yet to authenticate: then 10 arguments of 16 KiB at most.
-    pub unauthenticated: bool,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits {
-            bulk: 16 << 20,
-            multibulk: 1024 * 1024,
-            command: 256 << 20,
-            unauthenticated: false,
-        }
+        Limits { bulk: 16 << 20, multibulk: 1024 * 1024, command: 256 << 20 }
     }
 }
 
 /// The longest line without its end: an inline command or a length.
 const MAX_LINE: usize = 64 * 1024;
-const UNAUTHENTICATED_MULTIBULK: i64 = 10;
-const UNAUTHENTICATED_BULK: i64 = 16 * 1024;
 
 /// Why a connection must be closed, after telling the client so. `Display` is Redis' text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,9 +34,7 @@ pub enum ProtocolError {
     InvalidMultibulkLength,
     /// The number after `$` is none, negative, or beyond the limit.
     InvalidBulkLength,
-    /// Too many arguments before AUTH.
-    UnauthenticatedMultibulkLength,
-    /// Too long an argument before AUTH.
+    /// A long command of a client that has yet to authenticate. For the server to say: the parser does not know.
     UnauthenticatedBulkLength,
     /// No line end after `*` within 64 KiB.
     TooBigCount,
@@ -67,7 +56,6 @@ impl fmt::Display for ProtocolError {
         f.write_str(match self {
             ProtocolError::InvalidMultibulkLength => "invalid multibulk length",
             ProtocolError::InvalidBulkLength => "invalid bulk length",
-            ProtocolError::UnauthenticatedMultibulkLength => "unauthenticated multibulk length",
             ProtocolError::UnauthenticatedBulkLength => "unauthenticated bulk length",
             ProtocolError::TooBigCount => "too big mbulk count string",
             ProtocolError::TooBigBulkCount => "too big bulk count string",
@@ -167,13 +155,9 @@ impl Parser {
     /// Nearly every read is whole commands of the usual form: those point into one copy of it. Answers how many bytes
     /// they took; whatever else there is, errors too, is left to the states.
     fn whole(&self, input: &[u8], out: &mut Vec<Args>) -> usize {
-        let Limits { bulk, multibulk, command, unauthenticated } = self.limits;
+        let Limits { bulk, multibulk, command } = self.limits;
         let begins = matches!(self.state, State::Start) && self.line.is_empty();
-        if !begins
-            || unauthenticated
-            || input.len() > command.min(MAX_LINE)
-            || !input.ends_with(b"\r\n")
-        {
+        if !begins || input.len() > command.min(MAX_LINE) || !input.ends_with(b"\r\n") {
             return 0;
         }
         let shared = Bytes::from(input);
@@ -224,9 +208,6 @@ impl Parser {
         let count = self.number(rest, ProtocolError::TooBigCount, |line| {
             let most = i64::try_from(limits.multibulk).unwrap_or(i64::MAX);
             match decimal(&line[1..]) {
-                Some(n) if n > UNAUTHENTICATED_MULTIBULK && limits.unauthenticated => {
-                    Err(ProtocolError::UnauthenticatedMultibulkLength)
-                }
                 Some(n) if n <= most => Ok(usize::try_from(n).unwrap_or(0)),
                 _ => Err(ProtocolError::InvalidMultibulkLength),
             }
@@ -248,9 +229,6 @@ impl Parser {
         let bytes = self.number(rest, ProtocolError::TooBigBulkCount, |line| {
             let most = i64::try_from(limits.bulk).unwrap_or(i64::MAX);
             match decimal(&line[1..]) {
-                Some(n) if n > UNAUTHENTICATED_BULK && limits.unauthenticated => {
-                    Err(ProtocolError::UnauthenticatedBulkLength)
-                }
                 Some(n) if n <= most => {
                     usize::try_from(n).map_err(|_| ProtocolError::InvalidBulkLength)
                 }

@@ -43,6 +43,26 @@ pub enum Reply {
 pub(crate) const MAX_DEPTH: usize = 16;
 
 impl Reply {
+    /// About how many bytes it takes.
+    #[inline]
+    pub fn weight(&self) -> usize {
+        const FIXED: usize = 8;
+        FIXED
+            + match self {
+                Reply::Bulk(bytes) => bytes.len(),
+                Reply::Simple(text) => text.len(),
+                Reply::Error(text) => text.len(),
+                Reply::Array(replies) | Reply::Set(replies) => {
+                    replies.iter().map(Reply::weight).sum()
+                }
+                Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::Named(pairs) => {
+                    pairs.iter().map(|(k, v)| k.weight() + v.weight()).sum()
+                }
+                Reply::Verbatim(text) | Reply::Double(text) => text.len(),
+                Reply::Int(_) | Reply::Null | Reply::NullArray | Reply::Bool(_) => 0,
+            }
+    }
+
     /// `+OK`.
     pub fn ok() -> Reply {
         Reply::Simple(Cow::Borrowed("OK"))

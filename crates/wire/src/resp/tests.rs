@@ -54,16 +54,10 @@ fn errors_have_the_words_of_redis() {
 }
 
 #[test]
-fn limits_before_auth_and_in_all() {
-    let limits = Limits { unauthenticated: true, ..Limits::default() };
+fn limits_in_all() {
     let refused = |input: &[u8], limits| {
         Parser::new(limits).parse(input, &mut Vec::new()).unwrap_err().to_string()
     };
-    assert_eq!(refused(b"*11\r\n", limits), "Protocol error: unauthenticated multibulk length");
-    let bulk = b"*1\r\n$16385\r\n";
-    assert_eq!(refused(bulk, limits), "Protocol error: unauthenticated bulk length");
-    assert!(Parser::new(limits).parse(b"*10\r\n$16384\r\n", &mut Vec::new()).is_ok());
-
     let limits = Limits { command: 5, ..Limits::default() };
     assert_eq!(refused(b"*2\r\n$3\r\nabc\r\n$3\r\n", limits), "Protocol error: too big command");
 

@@ -172,3 +172,23 @@ fn no_load_is_spread_over_keyspaces_that_there_are_not() {
     let said = load.err_to_the_end();
     assert!(said.contains("--keyspaces: g0001 is not declared"), "{said}");
 }
+
+#[test]
+fn little_is_read_of_a_client_until_it_has_authenticated() {
+    let cluster = Cluster::start("requirepass = \"secret\"");
+    let set = command(&["SET", "a", &"v".repeat(8 << 20)]);
+    let mut stranger = raw(cluster.client_address(1));
+    stranger.write_all(b"PING\r\n").expect("it is open");
+    assert_eq!(
+        stranger.read(&mut [0; 64]).ok(),
+        Some("-NOAUTH Authentication required.\r\n".len())
+    );
+    // The node may have closed before it read everything.
+    let _ = stranger.write_all(&set[..200 << 10]);
+    let mut said = [0; 64];
+    let said =
+        stranger.read(&mut said).map(|len| String::from_utf8_lossy(&said[..len]).into_owned());
+    assert_eq!(said.ok().as_deref(), Some("-ERR Protocol error: unauthenticated bulk length\r\n"));
+    let pipeline = [b"AUTH secret\r\n", &set[..]].concat();
+    assert_eq!(answer_to(cluster.client_address(1), &pipeline), "+OK\r\n+OK\r\n");
+}

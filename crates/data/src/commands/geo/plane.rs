@@ -104,7 +104,8 @@ impl Place {
         }
         let (here, there) = (radians(self.latitude), radians(other.latitude));
         let u = sin((there - here) / 2.0);
-        2.0 * EARTH * asin(sqrt(u * u + cos(here) * cos(there) * v * v))
+        // At the antipode it may be rounded to more than 1.
+        2.0 * EARTH * asin(sqrt(u * u + cos(here) * cos(there) * v * v).min(1.0))
     }
 
     /// Meters to another latitude.

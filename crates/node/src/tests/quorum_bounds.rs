@@ -1,0 +1,76 @@
+//! Keyspaces over quorums beside others, with long values, and with clients that go away.
+
+use super::{Trio, config};
+use crate::message::Content;
+use crate::proposal::Outcome;
+use crate::{Config, ConnId, Request};
+use stdx::NodeId;
+
+const QUORUM: &str = "CONSISTENCY eventual REPLICATION quorum N=3";
+
+fn declared(config: impl Fn(u64) -> Config, keyspaces: &[String]) -> Trio {
+    let mut trio = Trio::with(256 << 10, config);
+    trio.turns(2_000);
+    for keyspace in keyspaces {
+        assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE {keyspace}")]), "+OK");
+    }
+    trio.turns(100);
+    trio
+}
+
+#[test]
+fn an_idle_one_does_not_keep_the_log_of_the_others_nor_fill_it() {
+    for contract in [&format!("{QUORUM} R=2 W=2"), "REPLICATION abd N=3"] {
+        let small = |n| Config { snapshot_bytes: 64 << 10, ..config(n) };
+        let mut trio = declared(small, &[format!("a {contract}")]);
+        let value = "v".repeat(20_000);
+        assert_eq!(trio.run(0, 1, &[&format!("SET a:1 {value}")]), "+OK");
+        for _ in 0..200 {
+            assert_eq!(trio.run(0, 1, &[&format!("SET busy {value}")]), "+OK");
+            trio.turns(10);
+            let bytes = trio.nodes[0].1.live_bytes();
+            assert!(bytes < 2 << 20, "{contract}: {bytes} bytes of log");
+        }
+        trio.start_again(0, small(1));
+        assert_eq!(trio.run(0, 1, &["GET a:1"]), format!("$20000 {value}"));
+    }
+}
+
+#[test]
+fn a_drop_leaves_alone_what_another_is_still_asked() {
+    let keyspaces = ["a", "b"].map(|name| format!("{name} {QUORUM} R=2 W=3"));
+    let mut trio = declared(config, &keyspaces);
+    trio.loses = |it| matches!(it, Content::Quorum { to: NodeId(3), .. });
+    trio.commands(0, 2, &["GET a:2", "SET a:1 x"]);
+    trio.ask(0, Request::Closed { conn: ConnId(2) });
+    assert_eq!(trio.run(0, 1, &["KEYSPACE DROP b"]), "+OK");
+    trio.turns(5_000);
+    assert_eq!(trio.run(0, 1, &["GET a:1"]), "$1 x");
+}
+
+/// An answer holds all that stands, and must fit a frame between nodes.
+#[test]
+fn siblings_are_bounded_by_their_bytes() {
+    let large = |n| Config { max_value: 16 << 20, snapshot_bytes: 256 << 20, ..config(n) };
+    let mut trio = declared(large, &[format!("a {QUORUM} R=2 W=2 CONFLICT siblings")]);
+    let set = format!("ATOLL WITH CONTEXT=- SET a:1 {}", "v".repeat(11 << 20));
+    let said = [(); 4].map(|()| trio.run(0, 1, &[&set]));
+    assert!(said[..3] == ["+OK"; 3] && said[3].starts_with("-SIBLINGS 3"), "{said:?}");
+}
+
+#[test]
+fn a_read_that_is_routed_anew_keeps_its_numbers() {
+    let mut trio = declared(config, &[format!("a {QUORUM} R=1 W=3 PARTITIONS 4")]);
+    trio.cut = Some(NodeId(3));
+    trio.commands(0, 1, &["ATOLL WITH R=3 MGET a:1 a:2 a:3 a:4 a:5"]);
+    trio.turns(10);
+    let node = trio.nodes[0].0.core();
+    let (number, op) = node.gateway.ops.iter().next().expect("it is under way");
+    let (life, outcome) = (node.identity().life, Outcome::Stale(0));
+    let stale = Content::Answer { group: op.group, number: *number, life, outcome };
+    let packet = trio.nodes[1].0.core().packet(stale);
+    trio.mail.push_back((NodeId(2), NodeId(1), packet));
+    trio.replies.clear();
+    trio.turns(6_000);
+    assert!(trio.given(0, 1).contains("-CLUSTERDOWN"), "two of three were enough");
+}
