@@ -91,9 +91,9 @@ impl Leaderless {
         // All that stands travels together, deletions and what has expired as well.
         let bytes: usize =
             stay.iter().map(|(_, it)| EACH + it.value.as_ref().map_or(0, |it| it.len())).sum();
-        if beside >= self.config.max_siblings || bytes > BESIDE {
+        if beside >= self.config.max_siblings || bytes >= BESIDE {
             // Early: nothing was done.
-            let failure = Failure::Siblings(if bytes > BESIDE { stay.len() } else { beside });
+            let failure = Failure::Siblings(if bytes >= BESIDE { stay.len() } else { beside });
             return out.output_early(Output::Failed { context, failure });
         }
         let stamp = self.stamp.tick(now.wall);

@@ -168,9 +168,11 @@ impl Node {
             group.view.as_ref().and_then(|view| view.first()).ok_or_else(|| {
                 refused("it has begun already") // A retry that came late.
             })?;
+        // The last of several partitions goes by its keyspace's name, which its replicas are not told.
+        let name = self.catalog().partition(id).map_or(&group.info.keyspace.name, |it| &it.name);
         Ok(rows([
             ("cluster", Reply::bulk(cluster)),
-            ("keyspace", Reply::bulk(&group.info.keyspace.name)),
+            ("keyspace", Reply::bulk(name)),
             ("contract", Reply::bulk(group.info.keyspace.contract.to_string())),
             ("group", Reply::int(id)),
             ("index", Reply::int(mark.index)),

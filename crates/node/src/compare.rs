@@ -61,6 +61,7 @@ impl Node {
     pub(crate) fn compare(&mut self, now: Now, out: &mut Effects<Node>) {
         self.timers.set(Timer::Compare, Some(now.mono + PERIOD));
         self.check_sums(out);
+        self.save_users(out); // If something was in the way.
         // Only those of which something is new since all replicas were equal.
         for id in core::mem::take(&mut self.census.unsettled) {
             self.ask_for_sums(id, out);

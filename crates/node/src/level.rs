@@ -22,6 +22,7 @@
 //! | 6 | requests of etcd clients; backups of several partitions as of one moment |
 //! | 7 | an operator says who is to lead |
 //! | 8 | witnesses |
+//! | 9 | splits, merges and placings that leave more than 64 bytes after AT |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -37,7 +38,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 8;
+pub const LEVEL: u16 = 9;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -131,6 +132,8 @@ pub(crate) const USERS: (u16, &str) = (1, "ACL SETUSER");
 pub(crate) const SETTINGS: (u16, &str) = (1, "CONFIG SET of notify-keyspace-events");
 /// And libraries of functions.
 pub(crate) const FUNCTIONS: (u16, &str) = (1, "FUNCTION");
+/// And cuts that leave many bounds or names.
+pub(crate) const PLACES: (u16, &str) = (9, "a cut that leaves more than 64 bytes after AT");
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

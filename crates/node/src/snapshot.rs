@@ -165,7 +165,7 @@ impl Node {
         if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }
-        self.wake_pinning(now);
+        self.watch_pins(now);
         if let Some(pinning) = self.pinning(floor)
             && self.is_unoccupied(pinning)
         {

@@ -96,6 +96,8 @@ pub(crate) enum Timer {
     Raft(GroupId),
     /// A replica over quorums wants its deadline.
     Quorum(GroupId),
+    /// One of them keeps the log long.
+    Shorten,
     /// A key of a group that is led here is due.
     Expiry(GroupId),
     /// The earliest request must be answered with an error.

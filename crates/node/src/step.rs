@@ -200,6 +200,7 @@ impl Node {
             match timer {
                 Timer::Raft(group) => self.raft_due(now, group, out),
                 Timer::Quorum(group) => self.quorum_due(now, group, out),
+                Timer::Shorten => self.shorten(now, out),
                 Timer::Expiry(group) => self.expiry_passed(now, group, out),
                 Timer::Request => self.deadlines(now),
                 Timer::Retry => self.retry(now, out),

@@ -18,6 +18,9 @@ const BATCH_INPUTS: usize = 256;
 /// No more inputs of a batch are stepped once it has this many bytes to write.
 const BATCH_BYTES: usize = 1 << 20;
 
+/// While so many effects wait for the disk, further messages to peers are lost, as a link might lose them.
+const HELD: usize = 1 << 16;
+
 /// What the machine must do, in this order.
 #[derive(Debug)]
 pub enum Action<P: Protocol> {
@@ -226,15 +229,16 @@ impl<P: Protocol> Host<P> {
         let sends = self.effects.sends.drain(..).map(|(at, to, m)| (at, Held::Send(to, m)));
         let outputs = self.effects.outputs.drain(..).map(|(at, o)| (at, Held::Output(o)));
         let release = self.effects.release.take().map(|(at, before)| (at, Held::Release(before)));
+        let before = self.held.len();
         for (stamp, held) in sends.chain(outputs).chain(release) {
             if overtaking {
                 Self::leave(self.me, held, &mut self.inputs, actions);
-            } else {
+            } else if before < HELD || !matches!(held, Held::Send(to, _) if to != self.me) {
                 self.held.push_back((stamp, held));
             }
         }
         // Sends, outputs and the release were collected apart; stamps put them back in order (stable).
-        if !self.held.iter().is_sorted_by_key(|(stamp, _)| *stamp) {
+        if !self.held.range(before.saturating_sub(1)..).is_sorted_by_key(|(stamp, _)| *stamp) {
             self.held.make_contiguous().sort_by_key(|(stamp, _)| *stamp);
         }
     }

@@ -98,6 +98,24 @@ fn a_recordless_batch_does_not_overtake_the_sync_before_it() {
 }
 
 #[test]
+fn behind_a_disk_that_hangs_only_so_many_messages_wait() {
+    const MANY: usize = 40_000;
+    let (mut host, mut actions) = (host(), VecDeque::new());
+    let asks = (0..MANY as u64).map(Ask::Say);
+    for ask in [Ask::Persist(7)].into_iter().chain(asks).chain([Ask::Persist(8)]) {
+        host.request(ask).ok().unwrap();
+        host.turn(&mut Now::default, &mut actions);
+    }
+    host.synced(Position(1), &mut actions);
+    host.synced(Position(2), &mut actions);
+    host.turn(&mut Now::default, &mut actions);
+    let kinds = kinds(&mut actions);
+    let count = |kind| kinds.iter().filter(|it| it.starts_with(kind)).count();
+    assert_eq!((count("send"), count("output")), (1 << 15, MANY));
+    assert_eq!(host.core().heard, [7, 8], "what it says to itself is never lost");
+}
+
+#[test]
 fn one_write_at_a_time_and_the_next_takes_all_that_gathered() {
     let (mut host, mut actions) = (host(), VecDeque::new());
     for n in 0..3 {

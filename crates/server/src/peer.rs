@@ -91,7 +91,8 @@ pub(crate) async fn dial(
     let mut last_said = String::new();
     loop {
         let connected = connect(&to, &address, &identity, tls.as_deref()).await;
-        let is_away = matches!(connected, Err(LinkError::Io(_) | LinkError::Timeout));
+        let is_away =
+            matches!(connected, Err(LinkError::Io(_) | LinkError::Timeout | LinkError::Closed));
         let ended = match connected {
             Ok(stream) => {
                 tracing::info!(%peer, address, "link up");

@@ -48,11 +48,16 @@ pub(super) struct Registry {
     /// Its functions are being called, so it registers no more.
     pub(super) is_closed: Cell<bool>,
     functions: RefCell<BTreeMap<String, (Value, Function)>>,
+    /// What was copied out of Lua for them, where one string may stand for any number of copies.
+    bytes: Cell<usize>,
 }
 
 fn is_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
+
+/// Of names, descriptions and flags of one library.
+const MOST_BYTES: usize = 4 << 20;
 
 const BAD_NAME: &str = "Library names can only contain letters, numbers, or underscores(_) and must be at least one \
                         character long";
@@ -85,6 +90,11 @@ impl Registry {
         };
         if !is_name(&name) {
             return Err(BAD_NAME.into());
+        }
+        let texts = [&name].into_iter().chain(&function.description).chain(&function.flags);
+        self.bytes.set(texts.fold(self.bytes.get(), |sum, text| sum + text.len()));
+        if self.bytes.get() > MOST_BYTES {
+            return Err(format!("names, descriptions and flags have more than {MOST_BYTES} bytes"));
         }
         match self.functions.borrow_mut().insert(name, (callback, function)) {
             None => Ok(()),

@@ -15,7 +15,9 @@ use stdx::Duration;
 /// More words than any contract has.
 const MAX_WORDS: usize = 64;
 /// Longer than any word of a contract.
-const MAX_WORD: usize = 64;
+pub(super) const MAX_WORD: usize = 64;
+/// Of all that follows AT, which is printed as one word: each replica of each partition has a copy.
+pub(super) const MAX_PLACES: usize = 4096;
 
 /// How many replicas a keyspace gets in a cluster of `members` nodes when its contract names none.
 pub fn default_replicas(members: u16) -> u16 {
@@ -60,7 +62,9 @@ impl Tokens {
                 return Err(syntax(Clause::Whole, "a word is not UTF-8".into()));
             };
             for token in text.split_ascii_whitespace() {
-                if token.len() > MAX_WORD || tokens.len() == MAX_WORDS {
+                let is_list = tokens.iter().any(|it: &String| it.eq_ignore_ascii_case("at"));
+                let mut parts = token.split(|it| is_list && it == ',');
+                if parts.any(|part| part.len() > MAX_WORD) || tokens.len() == MAX_WORDS {
                     let message = format!("more than {MAX_WORDS} words of {MAX_WORD} bytes");
                     return Err(syntax(Clause::Whole, message));
                 }
@@ -337,6 +341,9 @@ fn places(rest: &mut Tokens) -> Result<Vec<String>, ContractError> {
         rest.expect(Clause::PartitionBy, "the keys that ranges begin with, or name=partition")?;
     let words = std::iter::once(first).chain(std::iter::from_fn(|| rest.argument()));
     let words: Vec<String> = words.collect();
+    if words.join(",").len() > MAX_PLACES {
+        return Err(syntax(Clause::PartitionBy, format!("more than {MAX_PLACES} bytes after AT")));
+    }
     let places = words.iter().flat_map(|word| word.split(',')).filter(|place| !place.is_empty());
     Ok(places.map(String::from).collect())
 }

@@ -1,5 +1,6 @@
 //! PARTITIONS and PARTITION BY: how the contract places a key ([`placement::Scheme`]).
 
+use super::parse::{MAX_PLACES, MAX_WORD};
 use super::{Clause, Contract, PartitionBy, Violation};
 use placement::{Scheme, SchemeError};
 
@@ -48,9 +49,21 @@ impl Contract {
         self.says(name)
     }
 
+    fn places_len(&self) -> usize {
+        self.places.join(",").len()
+    }
+
+    /// Whether its places are more than one word may be: below feature level 9 no cut leaves them so.
+    pub(crate) fn has_many_places(&self) -> bool {
+        self.places_len() > MAX_WORD
+    }
+
     /// Whether the text of the contract can name these places: a blank, a comma or the word of a clause would end them.
     fn says(&self, new: &str) -> Result<(), String> {
         let (partitions, partition_by) = (self.partitions, self.partition_by);
+        if self.places_len() > MAX_PLACES {
+            return Err(format!("with `{new}` more than {MAX_PLACES} bytes would stand after AT"));
+        }
         let places = self.places.clone();
         let plain = Contract { partitions, partition_by, places, ..Contract::standard(3) };
         match super::parse(&[plain.to_string()], 3) {

@@ -314,8 +314,7 @@ impl Node {
             })?;
         }
         let users = vec![(name, Some(user))];
-        self.change_catalog(now, id, (args, Reply::ok()), Change::Users { users }, out);
-        Ok(())
+        self.change_catalog(now, id, (args, Reply::ok()), Change::Users { users }, out)
     }
 
     fn delete_users(
@@ -335,8 +334,7 @@ impl Node {
             return Ok(());
         }
         let users = names.into_iter().map(|name| (name, None)).collect();
-        self.change_catalog(now, id, (args, Reply::int(there)), Change::Users { users }, out);
-        Ok(())
+        self.change_catalog(now, id, (args, Reply::int(there)), Change::Users { users }, out)
     }
 
     fn dry_run(&self, args: &Args) -> Result<Reply, Reply> {

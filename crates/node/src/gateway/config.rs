@@ -196,8 +196,7 @@ impl Node {
                 }
                 let reply = self.configure(&args)?;
                 let change = Change::Settings { settings: vec![(NOTIFY.into(), letters)] };
-                self.change_catalog(now, id, (args, reply), change, out);
-                return Ok(());
+                return self.change_catalog(now, id, (args, reply), change, out);
             }
         }
         let reply = if sets { self.configure(&args)? } else { self.config_other(&args) };

@@ -99,8 +99,7 @@ impl Node {
         if let Some(early) = self.too_early(Some(crate::level::FUNCTIONS)) {
             return self.refresh_or(now, id, args, early, out);
         }
-        self.change_catalog(now, id, (args, reply), change, out);
-        Ok(())
+        self.change_catalog(now, id, (args, reply), change, out)
     }
 
     /// The subcommands that change nothing.
@@ -160,10 +159,24 @@ impl Node {
         (args, reply): (Args, Reply),
         change: Change,
         out: &mut Effects<Node>,
-    ) {
+    ) -> Result<(), Reply> {
+        /// The catalog's snapshot is one chunk, and must fit a frame between nodes.
+        const MOST: usize = 16 << 20;
+        /// A change that is shorter is let through in any case: it may be one that makes room.
+        const SHORT: usize = 1 << 10;
+        let (catalog, bytes) = (self.catalog(), wire::encode(&change).len());
+        let users = catalog.users().map(|(name, user)| name.len() + wire::encode(user).len());
+        let libraries = catalog.libraries().values().map(|library| wire::encode(library).len());
+        let all = bytes + users.chain(libraries).sum::<usize>();
+        if bytes > SHORT && all > MOST {
+            return Err(Reply::err(format!(
+                "ERR users and libraries would have more than {MOST} bytes"
+            )));
+        }
         self.wait(now, id, What::Change { reply }, vec![args]);
         let operation = Operation::Catalog(Box::new(change));
         self.send_parts(now, id, true, vec![(CATALOG_GROUP, Vec::new(), operation)], out);
+        Ok(())
     }
 }
 

@@ -12,6 +12,7 @@ impl Node {
         let Some(member) = self.quorums.members.get_mut(&id) else { return };
         let before = core::mem::replace(&mut member.weight, member.core.log_weight());
         self.used = self.used - before + member.weight;
+        self.quorums.weight = self.quorums.weight - before + member.weight;
     }
 
     /// What was counted of a replica; none if it is not here.

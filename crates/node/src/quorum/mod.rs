@@ -123,6 +123,8 @@ pub(crate) struct Quorums {
     /// What the cores were asked, for which key of which command of which batch.
     asked: BTreeMap<u64, run::Part>,
     contexts: u64,
+    /// The sum of the members' weights.
+    weight: u64,
     /// Places in the log, and how much had been logged before them.
     marks: VecDeque<(Position, u64)>,
 }
@@ -157,6 +159,7 @@ impl Quorums {
     fn remove(&mut self, id: GroupId) -> Option<Box<Member>> {
         let member = self.members.remove(&id)?;
         member.pinned.iter().for_each(|at| _ = self.pins.remove(&(*at, id)));
+        self.weight -= member.weight;
         self.unlisted.remove(&member.info.keyspace.name);
         self.running.retain(|_, running| running.group() != id);
         self.asked.retain(|_, part| self.running.contains_key(&part.number()));
@@ -342,7 +345,7 @@ impl Node {
         self.weigh_quorum(id);
         if out.reached() > before {
             self.quorums.mark(before, logged, &self.config);
-            self.wake_pinning(now);
+            self.watch_pins(now);
         }
         if released && self.quorums.trim() {
             self.release_log(out);
@@ -381,33 +384,33 @@ impl Node {
         }
     }
 
-    /// A core wants its deadline. If its oldest record keeps the log several times as long as it need be, it writes
-    /// some of its keys once more.
+    /// A core wants its deadline.
     pub(crate) fn quorum_due(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let Some(member) = self.quorums.members.get(&id) else { return };
-        let (due, shorten) = (member.core.due(), member.core.shorten());
-        self.drive_quorum(now, id, due, out);
-        if self.pins_log(id) {
-            self.drive_quorum(now, id, shorten, out);
-        }
+        self.drive_quorum(now, id, member.core.due(), out);
         self.settle_quorums(now, out);
     }
 
-    /// More was logged. An idle core has no deadline, and would keep the log for ever.
-    pub(crate) fn wake_pinning(&mut self, now: Now) {
-        if let Some((_, id)) = self.quorums.oldest().filter(|(_, id)| self.pins_log(*id)) {
-            self.timers.no_later(Timer::Quorum(id), now.mono + PAUSE);
+    /// More was logged: a core may keep too much of it by now.
+    pub(crate) fn watch_pins(&mut self, now: Now) {
+        if self.pinning_quorum().is_some() {
+            self.timers.no_later(Timer::Shorten, now.mono + PAUSE);
         }
     }
 
-    fn pins_log(&self, id: GroupId) -> bool {
-        let Some((oldest, _)) = self.quorums.oldest().filter(|(_, whose)| *whose == id) else {
-            return false;
-        };
-        let marks = &self.quorums.marks;
-        let mark = marks.partition_point(|(at, _)| *at <= oldest).checked_sub(1);
-        let before = mark.map_or(self.logged, |mark| marks[mark].1);
-        let kept = self.quorums.members[&id].core.log_weight();
-        self.logged - before > 4 * self.config.snapshot_bytes.max(kept)
+    /// Has that core write some of its keys once more.
+    pub(crate) fn shorten(&mut self, now: Now, out: &mut Effects<Node>) {
+        let Some(id) = self.pinning_quorum() else { return };
+        self.drive_quorum(now, id, self.quorums.members[&id].core.shorten(), out);
+        self.settle_quorums(now, out);
+    }
+
+    /// Whose oldest record keeps the log several times as long as it need be. To write all that cores keep anew then
+    /// costs a quarter of what was logged at most.
+    fn pinning_quorum(&self) -> Option<GroupId> {
+        let ((oldest, id), marks) = (self.quorums.oldest()?, &self.quorums.marks);
+        let mark = marks.partition_point(|(at, _)| *at <= oldest).checked_sub(1)?;
+        let least = self.config.snapshot_bytes.max(self.quorums.weight);
+        (self.logged - marks[mark].1 > 4 * least).then_some(id)
     }
 }

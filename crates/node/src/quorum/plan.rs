@@ -98,7 +98,7 @@ pub(super) fn context(known: &Known) -> String {
 
 fn read_context(text: &str) -> Option<Vec<Dot>> {
     /// More versions than ever stand side by side.
-    const MOST: usize = 1024;
+    const MOST: usize = 1 << 13;
     if text == "-" {
         return Some(Vec::new());
     }

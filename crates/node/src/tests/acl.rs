@@ -187,6 +187,28 @@ fn a_password_holds_from_the_start_of_a_node() {
     assert_eq!(trio.run(1, 1, &["PING"]), "-NOAUTH Authentication required.");
 }
 
+/// No snapshot can be written while one is sent.
+#[test]
+fn also_one_that_was_set_while_the_catalog_was_being_sent() {
+    let slow = |n| Config { snapshot_bytes: 64, transfer_rate: 1, ..config(n) };
+    let mut trio = Trio::with(256 << 10, slow);
+    trio.turns(2_000);
+    let leader = trio.leader(crate::CATALOG_GROUP);
+    let lagging = (leader + 1) % 3;
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    (0..30).for_each(|user| _ = trio.run(leader, 1, &[&format!("ACL SETUSER u{user}")]));
+    trio.loses =
+        |it| matches!(it, crate::Content::Raft { message: raft::Message::Chunk { .. }, .. });
+    trio.cut = None;
+    trio.turns(1_000);
+    assert!(trio.nodes[leader].0.core().groups[&crate::CATALOG_GROUP].view.is_some());
+    assert_eq!(trio.run(leader, 1, &["ACL SETUSER default resetpass >secret"]), "+OK");
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    trio.turns(20_000);
+    trio.start_again(leader, slow(leader as u64 + 1));
+    assert_eq!(trio.run(leader, 1, &["PING"]), "-NOAUTH Authentication required.");
+}
+
 #[test]
 fn a_user_that_is_deleted_while_it_waits_hears_and_takes_nothing_more() {
     let mut trio = Trio::new();

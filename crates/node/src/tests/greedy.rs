@@ -129,3 +129,22 @@ fn a_reply_that_a_script_has_no_room_for_is_not_copied() {
     let said = trio.run_all(0, ConnId(1), vec![["EVAL", script, "1", "k"].into_iter().collect()]);
     assert!(said.contains("a reply is too long for it"), "{said}");
 }
+
+/// Its snapshot is one chunk, which must fit a frame between nodes.
+#[test]
+fn the_catalog_takes_only_so_much() {
+    let mut trio = Trio::with(1 << 20, |n| Config { chunk_bytes: 1 << 20, ..plain(n) });
+    trio.turns(2_000);
+    let load = |trio: &mut Trio, name: usize, functions: usize| {
+        let text = format!(
+            "#!lua name=l{name}\nlocal d=string.rep('x',1000000) for i=1,{functions} do \
+             redis.register_function{{function_name='f{name}_'..i,callback=function() end,description=d}} end"
+        );
+        trio.run_all(0, ConnId(1), vec![["FUNCTION", "LOAD", &text].into_iter().collect()])
+    };
+    assert!(load(&mut trio, 0, 20).contains("more than 4194304 bytes"));
+    (0..4).for_each(|name| assert_eq!(load(&mut trio, name, 4), format!("$2 l{name}")));
+    let user = format!("ACL SETUSER u ~{}", "k".repeat(1_000_000));
+    assert!(trio.run(0, 1, &[&user]).starts_with("-ERR users and libraries would have"));
+    assert_eq!(trio.run(0, 1, &["FUNCTION DELETE l0", &user]), "+OK +OK");
+}

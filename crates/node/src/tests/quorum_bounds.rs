@@ -74,3 +74,33 @@ fn a_read_that_is_routed_anew_keeps_its_numbers() {
     trio.turns(6_000);
     assert!(trio.given(0, 1).contains("-CLUSTERDOWN"), "two of three were enough");
 }
+
+#[test]
+fn many_partitions_that_outweigh_each_of_them_come_to_rest() {
+    let small = |n| Config { snapshot_bytes: 16 << 10, ..config(n) };
+    let mut trio = declared(small, &[format!("a {QUORUM} R=2 W=2 PARTITIONS 16")]);
+    for key in 0..200 {
+        assert_eq!(trio.run(0, 1, &[&format!("SET a:{key} {}", "v".repeat(1_000))]), "+OK");
+    }
+    trio.turns(3_000);
+    let before = trio.nodes[0].0.core().logged;
+    trio.turns(3_000);
+    assert_eq!(trio.nodes[0].0.core().logged, before);
+}
+
+#[test]
+fn registers_that_are_read_all_the_time_do_not_keep_the_log() {
+    let small = |n| Config { snapshot_bytes: 64 << 10, ..config(n) };
+    let mut trio = declared(small, &["a REPLICATION abd N=3".into()]);
+    assert_eq!(trio.run(0, 1, &["SET a:1 v"]), "+OK");
+    (10..18)
+        .for_each(|conn| trio.ask(0, Request::Open { conn: ConnId(conn), address: String::new() }));
+    let set = format!("SET busy {}", "v".repeat(20_000));
+    for turn in 0..1_600 {
+        trio.commands(0, 10 + turn % 8, &["GET a:1"]);
+        trio.commands(0, 1, &[set.as_str()][..usize::from(turn % 8 == 0)]);
+        trio.turn();
+    }
+    let bytes = trio.nodes.iter().map(|(_, log)| log.live_bytes()).max().unwrap();
+    assert!(bytes < 2 << 20, "{bytes} bytes of log");
+}

@@ -330,3 +330,36 @@ fn a_split_is_given_up() {
     }
     assert_eq!(trio.run(2, 1, &["INCR orders:019", "INCR orders:020"]), ":20 :21");
 }
+
+#[test]
+fn ranges_are_split_however_many_there_are() {
+    for level in [8, 9] {
+        let mut trio = Trio::with(256 << 10, |n| Config { level, ..config(n) });
+        trio.turns(2_000);
+        assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE r PARTITIONS 32 PARTITION BY range"]), "+OK");
+        let said = trio.run(0, 1, &["SET r:user:9 1", "KEYSPACE SPLIT r AT user:5"]);
+        if level == 8 {
+            assert!(said.contains("needs feature level 9"), "{said}");
+            continue;
+        }
+        assert_eq!(said, "+OK +OK");
+        trio.resharded();
+        assert_eq!(trio.run(1, 1, &["GET r:user:9"]), "$1 1");
+        // As a backup has it.
+        let contract = &trio.nodes[0].0.core().catalog().get("r").unwrap().contract;
+        assert_eq!(crate::contract::parse(&[contract.to_string()], 3).as_ref(), Ok(contract));
+    }
+}
+
+#[test]
+fn the_last_partition_is_backed_up_under_the_name_of_its_keyspace() {
+    let mut trio = Trio::new();
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE r"]), "+OK");
+    for cut in ["KEYSPACE SPLIT r AT m", "KEYSPACE MERGE r AT m"] {
+        assert_eq!(trio.run(0, 1, &[cut]), "+OK");
+        trio.resharded();
+    }
+    let said = trio.run(0, 1, &["ATOLL BACKUP BEGIN r"]);
+    assert!(said.contains("keyspace $1 r "), "{said}");
+}

@@ -37,7 +37,8 @@ use std::collections::BTreeSet;
 use stdx::Position;
 use wire::Batch;
 
-/// Batches start on these boundaries, so that a torn write of one never touches a synced one's sector.
+/// Batches start on these boundaries, so that a torn write of one never touches a synced one's sector. A disk whose
+/// own sectors are larger is trusted to keep the rest of one (ARCHITECTURE.md).
 pub(crate) const SECTOR: u64 = 512;
 pub(crate) const HEADER: usize = 104;
 const MAGIC: [u8; 8] = *b"ATOLLWAL";
