@@ -169,7 +169,10 @@ impl Node {
                 refused("it has begun already") // A retry that came late.
             })?;
         // The last of several partitions goes by its keyspace's name, which its replicas are not told.
-        let name = self.catalog().partition(id).map_or(&group.info.keyspace.name, |it| &it.name);
+        // After a start the catalog may be older than what they know.
+        let own =
+            self.catalog().served_by(id).filter(|(of, _)| of.epoch >= group.info.keyspace.epoch);
+        let name = own.map_or(&group.info.keyspace.name, |(_, it)| &it.name);
         Ok(rows([
             ("cluster", Reply::bulk(cluster)),
             ("keyspace", Reply::bulk(name)),

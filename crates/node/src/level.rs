@@ -133,7 +133,7 @@ pub(crate) const SETTINGS: (u16, &str) = (1, "CONFIG SET of notify-keyspace-even
 /// And libraries of functions.
 pub(crate) const FUNCTIONS: (u16, &str) = (1, "FUNCTION");
 /// And cuts that leave many bounds or names.
-pub(crate) const PLACES: (u16, &str) = (9, "a cut that leaves more than 64 bytes after AT");
+pub(crate) const PLACES: u16 = 9;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

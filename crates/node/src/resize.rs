@@ -182,10 +182,7 @@ impl Node {
         {
             self.gateway.surveys.known.insert(group, survey);
         }
-        let is_due = |(name, cut): &(String, Cut)| {
-            self.level >= crate::level::PLACES.0 || !self.leaves_many_places(name, cut)
-        };
-        let cut = self.resized(group).filter(is_due).map(|(name, cut)| Change::Cut { name, cut });
+        let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
         if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok()) {
             self.gateway.surveys.known.clear(); // They will be others.
             let change = Operation::Catalog(Box::new(cut));

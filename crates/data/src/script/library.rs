@@ -56,8 +56,8 @@ fn is_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// Of names, descriptions and flags of one library.
-const MOST_BYTES: usize = 4 << 20;
+/// Of names, descriptions and flags of one library. More than any that was ever loaded: each call registers them anew.
+const MOST_BYTES: usize = 128 << 20;
 
 const BAD_NAME: &str = "Library names can only contain letters, numbers, or underscores(_) and must be at least one \
                         character long";

@@ -288,6 +288,12 @@ impl Catalog {
             return Err(format!("keyspace {declared} is being declared: try again when it is"));
         }
         let Planned { contract, slice, from, to } = keyspace.plan(cut)?;
+        if self.level < crate::level::PLACES && contract.has_many_places() {
+            return Err(
+                "more than 64 bytes after AT needs feature level 9: upgrade every node first"
+                    .into(),
+            );
+        }
         if to.is_none() && contract.witness.is_some() {
             let replicas = keyspace.partitions.iter().map(|it| it.members.len()).min().unwrap_or(1);
             if self.nodes.len() < 3 {

@@ -162,13 +162,11 @@ impl Node {
     ) -> Result<(), Reply> {
         /// The catalog's snapshot is one chunk, and must fit a frame between nodes.
         const MOST: usize = 16 << 20;
-        /// A change that is shorter is let through in any case: it may be one that makes room.
-        const SHORT: usize = 1 << 10;
-        let (catalog, bytes) = (self.catalog(), wire::encode(&change).len());
-        let users = catalog.users().map(|(name, user)| name.len() + wire::encode(user).len());
-        let libraries = catalog.libraries().values().map(|library| wire::encode(library).len());
-        let all = bytes + users.chain(libraries).sum::<usize>();
-        if bytes > SHORT && all > MOST {
+        let mut then = self.catalog().clone();
+        then.change(change.clone());
+        if weight(&then) > MOST.max(weight(self.catalog()))
+            || wire::encode(&change).len() > 2 * MOST
+        {
             return Err(Reply::err(format!(
                 "ERR users and libraries would have more than {MOST} bytes"
             )));
@@ -178,6 +176,12 @@ impl Node {
         self.send_parts(now, id, true, vec![(CATALOG_GROUP, Vec::new(), operation)], out);
         Ok(())
     }
+}
+
+/// The bytes of all users and libraries.
+fn weight(catalog: &crate::Catalog) -> usize {
+    let users = catalog.users().map(|(name, user)| name.len() + wire::encode(user).len());
+    users.chain(catalog.libraries().values().map(|library| wire::encode(library).len())).sum()
 }
 
 const HELP: [&str; 22] = [

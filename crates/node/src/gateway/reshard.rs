@@ -29,11 +29,6 @@ fn parse(args: &Args, words: usize) -> Option<Cut> {
 }
 
 impl Node {
-    /// Whether a cut is one that older nodes would refuse, where this one applies it.
-    pub(crate) fn leaves_many_places(&self, name: &str, cut: &Cut) -> bool {
-        self.catalog().preview(name, cut).is_ok_and(|it| it.contract.has_many_places())
-    }
-
     /// What the partitions that are led here have to do.
     pub(super) fn top(&self, now: Now) -> Reply {
         let row = |it: Traffic| {
@@ -64,10 +59,7 @@ impl Node {
         let cut = parse(&args, words).ok_or_else(|| Reply::err(USAGE))?;
         let name = text(args.get(2));
         let contract = self.catalog().get(&name).map(|it| &it.contract);
-        let level = match self.leaves_many_places(&name, &cut) {
-            true => crate::level::PLACES,
-            false => contract.map_or(crate::level::SPLIT, crate::level::to_cut),
-        };
+        let level = contract.map_or(crate::level::SPLIT, crate::level::to_cut);
         let Some(args) = self.when_fresh(now, id, (args, Some(level)), out)? else {
             return Ok(());
         };

@@ -142,9 +142,12 @@ fn the_catalog_takes_only_so_much() {
         );
         trio.run_all(0, ConnId(1), vec![["FUNCTION", "LOAD", &text].into_iter().collect()])
     };
-    assert!(load(&mut trio, 0, 20).contains("more than 4194304 bytes"));
+    assert!(load(&mut trio, 0, 20_000).contains("more than 134217728 bytes"));
     (0..4).for_each(|name| assert_eq!(load(&mut trio, name, 4), format!("$2 l{name}")));
     let user = format!("ACL SETUSER u ~{}", "k".repeat(1_000_000));
     assert!(trio.run(0, 1, &[&user]).starts_with("-ERR users and libraries would have"));
     assert_eq!(trio.run(0, 1, &["FUNCTION DELETE l0", &user]), "+OK +OK");
+    // What is replaced makes room.
+    assert_eq!(load(&mut trio, 0, 3), "$2 l0");
+    assert_eq!(trio.run(0, 1, &["ACL SETUSER u off"]), "+OK");
 }
