@@ -49,8 +49,8 @@ pub(crate) enum Op {
     Table,
     /// `table key value -> table`
     Put,
-    /// `table a b c -> table`, with all results of the last call if so said.
-    Append(u16, bool),
+    /// `table a b c -> table`, with all results of the last call if so said; behind so many places.
+    Append(u16, bool, u32),
     /// `a b -> c`
     Arith(Arith),
     /// `a b c -> abc`

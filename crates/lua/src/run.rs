@@ -160,13 +160,13 @@ impl Vm<'_> {
                 let table = self.operands.last().cloned().expect("the table");
                 self.set_index(&table, &key, value)?;
             }
-            Op::Append(count, more) => {
+            Op::Append(count, more, before) => {
                 let count = self.count(count, more);
                 let values = self.operands.split_off(self.operands.len() - count);
                 let Some(Value::Table(table)) = self.operands.last() else {
                     unreachable!("the table")
                 };
-                table.extend(values);
+                table.fill(before as usize, values);
             }
             op => return self.repeat(op),
         }

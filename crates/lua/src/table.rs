@@ -221,6 +221,16 @@ impl Table {
         self.set(&self.0.heap.string(name), value);
     }
 
+    /// Puts values in the places after the first `before`, of which the last may be empty.
+    pub(crate) fn fill(&self, before: usize, values: Vec<Value>) {
+        if self.len() == before {
+            return self.extend(values);
+        }
+        for (place, value) in (before + 1..).zip(values) {
+            self.set(&Value::Number(place as f64), value);
+        }
+    }
+
     /// Adds values behind the last one.
     pub(crate) fn extend(&self, values: Vec<Value>) {
         let mut inside = self.0.inside.borrow_mut();

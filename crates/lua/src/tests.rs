@@ -39,6 +39,8 @@ const ANSWERS: &[(&str, &str)] = &[
         "local t = {1, 2, nil, 4, n = 5, [10] = 6, (function() return 7, 8 end)()} return #t .. t[5] .. t[6] .. t.n",
         "6785",
     ),
+    ("local t = {1, nil, x = 1, 3} return tostring(t[2]) .. t[3]", "nil3"),
+    ("local t = {[1] = 'a', 'b'} return t[1] .. #t", "b1"),
     ("local a, b = 1, 2 a, b = b, a return a .. b", "21"),
     (
         "local t, i = {}, 1 i, t[i] = i + 1, 20 return i .. tostring(t[1]) .. tostring(t[2])",

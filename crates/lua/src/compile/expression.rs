@@ -304,16 +304,16 @@ impl Compiler<'_> {
         let line = self.now;
         self.advance()?;
         self.emit(Op::Table);
-        let (mut waiting, mut more) = (0, None);
+        let (mut waiting, mut placed, mut more) = (0, 0, None);
         while !self.is("}") {
             more = None; // What may be more values is one, unless it is the last.
             if waiting == TOGETHER {
-                self.flush(&mut waiting, false);
+                self.flush(&mut waiting, &mut placed, false);
             }
             let named =
                 matches!(self.token, Token::Name(_)) && *self.look_ahead()? == Token::Word("=");
             if named || self.is("[") {
-                self.flush(&mut waiting, false);
+                self.flush(&mut waiting, &mut placed, false);
                 if named {
                     let name = self.name()?;
                     let constant = self.constant(name.as_bytes())?;
@@ -340,15 +340,15 @@ impl Compiler<'_> {
             self.want(at, ALL);
             waiting -= 1;
         }
-        self.flush(&mut waiting, more.is_some());
+        self.flush(&mut waiting, &mut placed, more.is_some());
         self.expect_end("}", "{", line)?;
         Ok(Exp::Done(None))
     }
 
-    fn flush(&mut self, waiting: &mut u16, more: bool) {
+    fn flush(&mut self, waiting: &mut u16, placed: &mut u32, more: bool) {
         if *waiting > 0 || more {
-            self.emit(Op::Append(*waiting, more));
-            *waiting = 0;
+            self.emit(Op::Append(*waiting, more, *placed));
+            *placed += u32::from(core::mem::take(waiting));
         }
     }
 }
