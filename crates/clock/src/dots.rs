@@ -94,6 +94,12 @@ impl Dots {
         }
     }
 
+    /// Removes the ranges that are wholly in `other`. Unlike [`Dots::subtract`] it cuts no holes: however many gaps
+    /// `other` has, this does not grow.
+    pub fn shed(&mut self, other: &Dots) {
+        self.0.retain(|range| !other.holds(*range));
+    }
+
     /// Keeps only what is in `other` as well.
     pub fn intersect(&mut self, other: &Dots) {
         let mut only_here = self.clone();

@@ -47,7 +47,7 @@ impl<T: Clone> Siblings<T> {
             }
         }
         self.seen.merge(seen);
-        self.seen.subtract(known);
+        self.seen.shed(known);
     }
 }
 

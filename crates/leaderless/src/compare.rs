@@ -52,6 +52,12 @@ impl Comparison {
         let (rest, pause) = (Vec::new(), Duration::ZERO);
         Comparison { with, begun, ticket: 0, tries: 0, said: None, open, rest, pause }
     }
+
+    /// How many times the usual patience the open question has: keys may be long, and who is asked for them has
+    /// answered before.
+    pub(crate) fn patience(&self) -> u32 {
+        if matches!(self.open, Question::Keys(..)) { 4_u32.pow(self.tries) } else { 1 }
+    }
 }
 
 /// The digest of a range that is to be told apart from another's.
@@ -71,7 +77,9 @@ impl Leaderless {
         let ticket = self.ticket();
         let Some(comparison) = &mut self.sweep.comparison else { return };
         assert_ne!(comparison.with, self.config.id, "it compares itself with itself");
-        comparison.ticket = ticket;
+        if comparison.tries == 0 {
+            comparison.ticket = ticket; // Else a long answer may be on its way, and is as good.
+        }
         let question = match &mut comparison.open {
             Question::Sums(part) => {
                 let (sum, stamp) = (self.table.tree.sum(*part), self.stamp);
@@ -209,18 +217,36 @@ impl Leaderless {
         let bytes = keys.iter().map(|(key, known)| key.len() + values(known)).sum();
         let pause = self.config.takes(bytes);
         self.sweep.comparison.as_mut().expect("just seen").pause = pause;
-        for (key, mut known) in keys {
+        let mut ahead = clock.clone();
+        ahead.shed(&self.table.clock);
+        for (key, known) in keys {
             self.hear_of(now, &known);
-            known.seen.merge(&clock);
-            self.keep(now, &place(&key), &known, out);
+            self.take_over(now, (&place(&key), known), (&clock, &ahead), out);
         }
-        let nothing = Known { seen: clock, ..Known::default() };
         for hash in gone {
             let places: Vec<Place> =
                 self.table.between(hash, hash).map(|(p, _)| p.clone()).collect();
-            places.iter().for_each(|place| self.keep(now, place, &nothing, out));
+            for place in places {
+                self.take_over(now, (&place, Known::default()), (&clock, &ahead), out);
+            }
         }
         Ok(self.next_question(out))
+    }
+
+    /// Keeps what another knows of a key beside its `clock`. That may be long, and of it only two parts say anything
+    /// here: what is `ahead` of this clock, and the dots that stand here.
+    fn take_over(
+        &mut self,
+        now: Now,
+        (place, mut known): (&Place, Known),
+        (clock, ahead): (&Dots, &Dots),
+        out: &mut Effects<Leaderless>,
+    ) {
+        assert!(self.sweep.comparison.is_some(), "it takes over what it has not asked for");
+        let standing = self.table.held(place).into_iter().flat_map(|it| it.known.standing.keys());
+        standing.filter(|dot| clock.contains(**dot)).for_each(|dot| known.seen.insert(*dot));
+        known.seen.merge(ahead);
+        self.keep(now, place, &known, out);
     }
 
     fn asked(&mut self, from: NodeId, ticket: u64) -> Result<&mut Comparison, Ignored> {

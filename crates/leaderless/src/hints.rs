@@ -41,6 +41,8 @@ struct Offer {
     place: Place,
     to: NodeId,
     changes: u64,
+    /// Until then it may still be on its way: a long one, or one behind that.
+    until: Instant,
 }
 
 /// All hints of a replica.
@@ -177,12 +179,12 @@ impl Leaderless {
     /// Sends some hints home.
     pub(crate) fn hand_off(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         // Whoever did not take the last ones is not there: it is tried again later, after others.
-        let ignored = core::mem::take(&mut self.hints.offers);
+        let ignored = self.hints.offers.extract_if(.., |_, offer| offer.until <= now.mono);
         let me = self.config.id; // It may have become an owner.
-        self.silent.extend(ignored.into_values().map(|offer| offer.to).filter(|to| *to != me));
-        self.offer(now, out);
+        self.silent.extend(ignored.map(|(_, offer)| offer.to).filter(|to| *to != me));
         let again = (self.hints.len() > 0).then(|| now.mono + self.config.patience);
         self.timers.set(Timer::Handoff, again);
+        self.offer(now, out);
     }
 
     /// Whether any owner will do: it is old, or one that it is for owns nothing any more.
@@ -194,18 +196,28 @@ impl Leaderless {
 
     fn offer(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         let mut chosen: Vec<Offer> = Vec::new();
+        let busy: NodeSet = self.hints.offers.values().map(|offer| offer.to).collect();
+        let mut bytes: BTreeMap<NodeId, usize> = BTreeMap::new();
         for (place, hint) in &self.hints.keys {
             let aims = if self.is_for_any(now, hint) { &self.config.owners } else { &hint.owed };
-            let to = aims.iter().find(|owner| !self.silent.contains(owner));
+            let aims = || aims.iter().filter(|owner| !busy.contains(*owner));
+            let to = aims().find(|owner| !self.silent.contains(owner));
             // One that is silent is tried with a single hint.
-            let tried = || aims.iter().find(|owner| !chosen.iter().any(|offer| offer.to == *owner));
+            let tried = || aims().find(|owner| !bytes.contains_key(owner));
             let Some(to) = to.or_else(tried) else { continue };
-            chosen.push(Offer { place: place.clone(), to, changes: hint.changes });
+            let values = hint.known.standing.values().flat_map(|it| &it.value);
+            let sent = bytes.entry(to).or_default();
+            *sent += values.map(|it| it.len()).sum::<usize>();
+            // A link has the usual patience for each MiB.
+            let until =
+                now.mono + self.config.patience * u32::try_from(*sent >> 20).unwrap_or(u32::MAX);
+            chosen.push(Offer { place: place.clone(), to, changes: hint.changes, until });
             if chosen.len() == OFFERS {
                 break;
             }
         }
         assert!(chosen.len() <= OFFERS, "too much at once");
+        assert!(chosen.iter().all(|it| !busy.contains(it.to)), "more, before the last has arrived");
         for offer in chosen {
             let ticket = self.ticket();
             let (place, to) = (offer.place.clone(), offer.to);

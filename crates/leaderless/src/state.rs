@@ -17,8 +17,9 @@ use core::fmt;
 use protocol::{Instant, NodeId, NodeSet, Now, Prng};
 use stdx::{Bytes, Duration, Timers};
 
-/// After so many steps everything is checked, not only what was touched.
+/// After so many steps more is checked than what was touched: so many keys, and the hints if they are no more.
 const DEEP_EVERY: u64 = 1024;
+const DEEP: usize = 1024;
 
 /// A replica of one partition: an owner of its keys, or one that helps.
 #[derive(Clone, Debug)]
@@ -195,8 +196,12 @@ impl Leaderless {
             self.table.check(place);
         }
         if self.steps.is_multiple_of(DEEP_EVERY) {
-            self.hints.check();
-            self.table.between(0, u64::MAX).for_each(|(place, _)| self.table.check(place));
+            if self.hints.len() <= DEEP {
+                self.hints.check();
+            }
+            let from = Prng::new(self.steps).next_u64();
+            let keys = self.table.between(from, u64::MAX).chain(self.table.between(0, from));
+            keys.take(DEEP).for_each(|(place, _)| self.table.check(place));
         }
     }
 }

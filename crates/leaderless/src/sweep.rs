@@ -92,8 +92,8 @@ impl Leaderless {
                 return self.compare(out);
             }
             comparison.tries += 1;
-            self.be_patient(now);
-            if self.sweep.comparison.as_ref().is_some_and(|c| c.tries < TRIES) {
+            if comparison.tries < TRIES {
+                self.be_patient(now);
                 return self.compare(out);
             }
             let given_up = self.sweep.comparison.take().expect("just seen");
@@ -145,7 +145,8 @@ impl Leaderless {
     }
 
     fn be_patient(&mut self, now: Now) {
-        self.timers.set(Timer::Sweep, Some(now.mono + self.config.patience));
+        let times = self.sweep.comparison.as_ref().map_or(1, Comparison::patience);
+        self.timers.set(Timer::Sweep, Some(now.mono + self.config.patience * times));
     }
 
     /// An owner asks whether hints are held here.

@@ -28,7 +28,7 @@ const MARGIN: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Held {
-    /// Without what is in the clock.
+    /// Without the ranges that the clock holds.
     pub(crate) known: Known,
     /// Its newest record.
     pub(crate) at: Option<Position>,
@@ -119,7 +119,9 @@ impl Table {
                 self.clock.insert(*dot);
             }
         }
-        known.seen.subtract(&self.clock);
+        known.seen.subtract(&known.standing.keys().copied().collect());
+        // Keys are fetched by their hashes, so a clock that catches up has about as many gaps as there are keys.
+        known.seen.shed(&self.clock);
     }
 
     /// As a record says.
@@ -176,7 +178,7 @@ impl Table {
         let place = next.or_else(|| self.unsettled.first())?.clone();
         self.settled = Some(place.clone());
         let mut known = self.keys.get(&place).expect("it is kept").known.clone();
-        known.seen.subtract(&self.clock);
+        known.seen.shed(&self.clock);
         let done = known.seen.is_empty();
         if done {
             self.put(&place, known);

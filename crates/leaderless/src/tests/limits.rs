@@ -87,16 +87,19 @@ fn hints_have_a_bound_and_none_is_dropped_for_it() {
     assert!(core.counts().hints < taken && store(&mut core, 3_000), "there is room again");
 }
 
+/// One of two owners, with these keys.
+fn owner(id: u64, fetch_rate: u64, keys: impl Iterator<Item = (u64, Known)>) -> Leaderless {
+    let owners = [OWNER, NodeId(2)].into_iter().collect();
+    let config = Config::new(NodeId(id), owners, NodeSet::new());
+    let config = Config { fetch_rate, chunk_bytes: 10_000, ..config };
+    let record = |(nth, known)| (Position(nth), Record::Key { key: key(nth), known });
+    Leaderless::recover(config, Now::default(), Prng::new(id), keys.map(record))
+}
+
 /// How long an owner that has nothing needs for a hundred thousand bytes of another.
 fn fetching(fetch_rate: u64) -> Duration {
     const KEYS: u64 = 1_000;
-    let core = |id, keys: u64| {
-        let owners = [OWNER, NodeId(2)].into_iter().collect();
-        let config = Config::new(NodeId(id), owners, NodeSet::new());
-        let config = Config { fetch_rate, chunk_bytes: 10_000, ..config };
-        let record = |nth| (Position(nth), Record::Key { key: key(nth), known: known(nth) });
-        Leaderless::recover(config, Now::default(), Prng::new(id), (1..=keys).map(record))
-    };
+    let core = |id, keys: u64| owner(id, fetch_rate, (1..=keys).map(|nth| (nth, known(nth))));
     let (mut full, mut empty) = (core(1, KEYS), core(2, 0));
     let begun = empty.deadline().expect("it sweeps");
     let mut now = begun;
@@ -108,6 +111,8 @@ fn fetching(fetch_rate: u64) -> Duration {
                 if to == OWNER { (&mut full, NodeId(2)) } else { (&mut empty, OWNER) };
             mail.extend(hears(core, now, Input::Message { from, message }));
         }
+        let kept = empty.table.between(0, u64::MAX).map(|(_, it)| it.known.seen.ranges().count());
+        assert!(kept.max() <= Some(2), "a key keeps the gaps of a clock that is catching up");
     }
     now.since(begun)
 }
@@ -118,4 +123,46 @@ fn anti_entropy_keeps_to_its_rate() {
     let took = fetching(100_000);
     let (least, most) = (Duration::from_millis(900), Duration::from_millis(1_200));
     assert!(least <= took && took <= most, "108,000 bytes at 100,000 a second took {took:?}");
+}
+
+/// A write of 16 MiB.
+fn long() -> Known {
+    let mut known = known(1);
+    known.standing.values_mut().for_each(|it| it.value = Some(std::vec![7; 16 << 20].into()));
+    known
+}
+
+/// Whether node 2 is `done` within ten seconds of asking the owner, over a link of 1 Gbit/s.
+fn gets_through(
+    mut asker: Leaderless,
+    mut owner: Leaderless,
+    done: fn(&Leaderless) -> bool,
+) -> bool {
+    let (mut mail, mut free) = (VecDeque::<(Instant, _, _)>::new(), Instant(0));
+    for now in (1..10_000).map(|millis| Instant(0) + Duration::from_millis(millis)) {
+        let mut said = Vec::new();
+        if asker.deadline().is_some_and(|due| due <= now) {
+            said = hears(&mut asker, now, Input::Deadline);
+        }
+        while let Some((_, to, message)) = mail.pop_front_if(|(at, ..)| *at <= now) {
+            let (core, from) =
+                if to == OWNER { (&mut owner, NodeId(2)) } else { (&mut asker, OWNER) };
+            said.extend(hears(core, now, Input::Message { from, message }));
+        }
+        for (to, message) in said {
+            free = free.max(now) + Duration::from_nanos(8 * wire::encode(&message).len() as u64);
+            mail.push_back((free, to, message));
+        }
+    }
+    done(&asker)
+}
+
+#[test]
+fn a_value_that_takes_longer_than_patience_lasts_is_fetched_and_handed_off() {
+    let (full, empty) = (owner(1, 0, [(1, long())].into_iter()), |id| owner(id, 0, [].into_iter()));
+    assert!(gets_through(empty(2), full, |it| it.has_met(OWNER)));
+    let mut helper = helper(usize::MAX, Planted::NONE);
+    let message = Message::Store { ticket: 1, key: key(1), known: long(), owed: Some(OWNER) };
+    hears(&mut helper, Instant(1), Input::Message { from: OWNER, message });
+    assert!(gets_through(helper, empty(1), |it| it.counts().hints == 0));
 }
