@@ -3,6 +3,8 @@
 //! The seeds run in child processes of this very program, because a replica that fails an invariant aborts in
 //! a release build: the parent then knows which seed it was, and goes on with the next.
 
+mod worlds;
+
 use crate::{Context, Outcome};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,23 +14,19 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use stdx::Planted;
-use swarm::{Options, REQUIRED, Report, quorums, run_seed};
+use swarm::{Options, Report, quorums, run_seed};
+use worlds::Worlds;
 
 /// Lines of its story that a failing seed prints.
 const STORY: usize = 400;
-/// What must have happened in a campaign about nodes that come and go, beside all else.
-const MEMBERS: [&str; 2] = ["nodes invited", "nodes struck out"];
 
 #[derive(Default)]
 struct Arguments {
     seeds: Option<(u64, u64)>,
     jobs: usize,
     mutants: bool,
-    /// Of keyspaces over quorums, not of Raft's.
-    quorums: bool,
     contracts: bool,
-    members: bool,
-    witnesses: bool,
+    worlds: Worlds,
     worker: Option<(u64, u64, u64)>,
     seed: Option<u64>,
     /// No seed is begun after so long.
@@ -38,11 +36,11 @@ struct Arguments {
 pub(crate) fn run(context: &Context) -> Outcome {
     let arguments = parse(&context.arguments)?;
     if let Some((from, to, step)) = arguments.worker {
-        worker((from, to, step), arguments.worlds());
+        worker((from, to, step), arguments.worlds);
         return Ok(());
     }
     if let Some(seed) = arguments.seed {
-        return match arguments.worlds() {
+        return match arguments.worlds {
             Worlds::Quorums => replay_quorums(seed),
             worlds => replay(seed, worlds.options(seed)),
         };
@@ -57,7 +55,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
     let (from, to) = arguments.seeds.unwrap_or((0, 2_000));
     let campaign = all((from, to), &arguments)?;
     let mutants = if arguments.mutants { mutants(&context.root)? } else { Vec::new() };
-    let required = arguments.worlds().required();
+    let required = arguments.worlds.required();
     let missing: Vec<&str> =
         required.iter().copied().filter(|name| campaign.counter(name) == 0).collect();
     let command = format!("cargo xtask campaign {}", context.arguments.join(" "));
@@ -68,7 +66,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
         &mutants,
         (&required, &missing),
     );
-    let worlds = arguments.worlds().argument();
+    let worlds = arguments.worlds.argument();
     let what = worlds.map(|word| word.replace("--", "-")).unwrap_or_default();
     keep(&context.root, &format!("{date}-{commit}{what}"), &text)?;
     for (seed, why) in &campaign.failed {
@@ -112,10 +110,7 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
                 arguments.jobs = usize::try_from(number(&value()?)?.max(1)).unwrap_or(cores);
             }
             "--mutants" => arguments.mutants = true,
-            "--quorums" => arguments.quorums = true,
             "--contracts" => arguments.contracts = true,
-            "--members" => arguments.members = true,
-            "--witnesses" => arguments.witnesses = true,
             "--seed" => arguments.seed = Some(number(&value()?)?),
             "--minutes" => arguments.minutes = Some(number(&value()?)?),
             "--worker" => {
@@ -125,74 +120,14 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
                 arguments.worker = Some((from, to, step.max(1)));
             }
             other => {
-                return Err(format!(
+                arguments.worlds = Worlds::named(other).ok_or(format!(
                     "no argument `{other}`; known: --seeds FROM..TO, --jobs N, --minutes N, --mutants, \
-                     --quorums, --contracts, --members, --witnesses, --seed N"
-                ));
+                     --quorums, --contracts, --members, --witnesses, --large, --seed N"
+                ))?;
             }
         }
     }
     Ok(arguments)
-}
-
-/// What the seeds are about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Worlds {
-    /// Whatever each of them draws.
-    Drawn,
-    /// Nodes that come and go, keyspaces that move, partitions that are split and merged: all in each seed.
-    Members,
-    /// One replica of each partition of `default` is a witness; even seeds are as `Members`, odd ones as drawn.
-    Witnesses,
-    /// Keyspaces over quorums.
-    Quorums,
-}
-
-impl Arguments {
-    fn worlds(&self) -> Worlds {
-        match (self.quorums, self.members) {
-            (true, _) => Worlds::Quorums,
-            (false, true) => Worlds::Members,
-            (false, false) if self.witnesses => Worlds::Witnesses,
-            (false, false) => Worlds::Drawn,
-        }
-    }
-}
-
-impl Worlds {
-    fn argument(self) -> Option<&'static str> {
-        match self {
-            Worlds::Drawn => None,
-            Worlds::Members => Some("--members"),
-            Worlds::Witnesses => Some("--witnesses"),
-            Worlds::Quorums => Some("--quorums"),
-        }
-    }
-
-    fn options(self, seed: u64) -> Options {
-        let witness_replica = self == Worlds::Witnesses;
-        let always =
-            (self == Worlds::Members || witness_replica && seed.is_multiple_of(2)).then_some(true);
-        Options {
-            moves: always,
-            joins: always,
-            cuts: always,
-            witness_replica,
-            ..Options::default()
-        }
-    }
-
-    /// What must have happened, else it was not tested.
-    fn required(self) -> Vec<&'static str> {
-        match self {
-            Worlds::Drawn => REQUIRED.to_vec(),
-            Worlds::Members => [&REQUIRED[..], &MEMBERS].concat(),
-            Worlds::Witnesses => {
-                [&REQUIRED[..], &MEMBERS, &["elections won by a witness"]].concat()
-            }
-            Worlds::Quorums => quorums::REQUIRED.to_vec(),
-        }
-    }
 }
 
 /// One seed with its story.
@@ -308,7 +243,7 @@ impl Campaign {
 /// All seeds, on so many processes at a time.
 fn all((from, to): (u64, u64), arguments: &Arguments) -> Result<Campaign, String> {
     let (send, lines) = channel();
-    let (jobs, worlds) = (arguments.jobs as u64, arguments.worlds());
+    let (jobs, worlds) = (arguments.jobs as u64, arguments.worlds);
     let minutes = arguments.minutes.map(|minutes| Duration::from_secs(minutes * 60));
     let until = minutes.map(|minutes| Instant::now() + minutes);
     std::thread::scope(|scope| {

@@ -14,7 +14,7 @@ pub enum Outcome<R> {
 /// One call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<O, R> {
-    /// Who called; a process has one operation under way at a time, but nothing here relies on it.
+    /// Who called. It may have several operations under way: see [`crate::Model::is_pipelined`].
     pub process: u64,
     /// What was asked.
     pub op: O,
@@ -72,7 +72,8 @@ impl<O, R> History<O, R> {
         self.operations.is_empty()
     }
 
-    /// How many were under way together with another one when they were invoked.
+    /// How many were under way together with another one when they were invoked. One that never returned does not
+    /// count as that other one, or all that follows it would.
     pub fn overlapping(&self) -> usize {
         let mut order: Vec<_> = self.operations.iter().collect();
         order.sort_by_key(|op| op.invoked);
@@ -80,7 +81,7 @@ impl<O, R> History<O, R> {
         let mut count = 0;
         for op in order {
             count += usize::from(latest.is_some_and(|end| end > op.invoked));
-            latest = latest.max(Some(op.returned.unwrap_or(u64::MAX)));
+            latest = latest.max(op.returned);
         }
         count
     }

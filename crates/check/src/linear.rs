@@ -193,8 +193,8 @@ impl<'a, M: Model> Modelled<'a, M> {
             });
             let returned = operation.returned.filter(|_| item.returns);
             let returned = returned.map_or(NEVER, |at| at.max(operation.invoked));
-            // Nothing says that a process waits: each operation is one of its own.
-            Span { process: 0, invoked: operation.invoked, returned, class, waited: false }
+            let waited = self.model.is_pipelined(item.op);
+            Span { process: operation.process, invoked: operation.invoked, returned, class, waited }
         };
         operations.iter().enumerate().map(span).collect()
     }

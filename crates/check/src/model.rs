@@ -35,6 +35,13 @@ pub trait Model {
     /// Whether `op` changes no state ever.
     fn is_read(&self, op: &Self::Op) -> bool;
 
+    /// Whether `op`, if it is answered, comes before what its process calls after it, although that may not wait for
+    /// the answer. Of calls at the same time the history has the order. Only judged among those with a common key.
+    fn is_pipelined(&self, op: &Self::Op) -> bool {
+        let _ = op;
+        false
+    }
+
     /// The keys `op` touches; operations without a common key, also by way of others, are judged apart. No
     /// key at all stands for one object.
     fn keys(&self, op: &Self::Op) -> Vec<Key> {

@@ -141,6 +141,8 @@ pub(crate) struct Search<O> {
     /// Of each item, the one of its process that must come before, and the one it lets go on.
     after: Vec<u32>,
     follower: Vec<u32>,
+    /// Whether any item has it as its `after`.
+    is_followed: Vec<bool>,
     placed: Vec<bool>,
     /// A fingerprint of the items that have a place, and how many still need one.
     print: u128,
@@ -192,6 +194,7 @@ impl<O: Object> Search<O> {
             next_return: 0,
             after: vec![END; count],
             follower: vec![END; count],
+            is_followed: vec![false; count],
             placed: vec![false; count],
             print: 0,
             used: Vec::new(),
@@ -230,7 +233,7 @@ impl<O: Object> Search<O> {
                 let told = self.spans[before as usize].returned < span.invoked
                     || planted::is(Bug::ProcessMayTouch);
                 if self.precedence == Precedence::Process || !told {
-                    self.after[i] = before;
+                    (self.after[i], self.is_followed[before as usize]) = (before, true);
                 }
                 if self.precedence == Precedence::Process && span.class.is_none() && span.waited {
                     self.follower[before as usize] = small(i);

@@ -56,6 +56,10 @@ pub(crate) fn planned(client: &mut Client, words: &[&str]) -> Result<(), Failure
         return Err("the node answered with something else than a plan".into());
     };
     for keyspace in moves {
+        if let Reply::Simple(more) = keyspace {
+            out::line(format_args!("  {more}"));
+            continue;
+        }
         let fields = Fields::of(keyspace);
         let [name, from, to] = ["keyspace", "from", "to"].map(|name| fields.text(name));
         let (name, from, to) = (name?, from?, to?);

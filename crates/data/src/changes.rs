@@ -104,7 +104,7 @@ impl Changes {
         }
         if let Some((key, entry, from)) = self.leaving.take() {
             key.encode(&mut chunk);
-            let next = entry.encode_part(from, max_bytes, &mut chunk);
+            let next = entry.encode_part(from, crate::snapshot::room(&key, max_bytes), &mut chunk);
             self.leaving = next.map(|next| (key, entry, next));
         }
         Changed { chunk: chunk.into(), gone, left: Left::Nothing }

@@ -36,6 +36,13 @@ struct Leaving {
     whole: bool,
 }
 
+/// How long a part of a value is where so many bytes are `left`. Each repeats the key: one that is long would else be
+/// written once for every element.
+pub(crate) fn room(key: &[u8], left: usize) -> usize {
+    const MOST: usize = 8 << 20;
+    left.max(key.len().clamp(1, MOST))
+}
+
 impl View {
     /// Writes an entry, or as much of it as fits.
     fn write(&mut self, key: &[u8], entry: &Entry, max_bytes: usize, out: &mut Vec<u8>) {
@@ -53,7 +60,7 @@ impl View {
             && let Some(one) = self.leaving.pop_front()
         {
             one.key.encode(out);
-            let (head, room) = (out.len(), max_bytes.saturating_sub(out.len()).max(1));
+            let (head, room) = (out.len(), room(&one.key, max_bytes.saturating_sub(out.len())));
             let next = one.entry.encode_part(one.next, room, out);
             if !one.whole {
                 out[head] = PART;

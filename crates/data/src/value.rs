@@ -25,6 +25,7 @@ pub use hash::Hash;
 pub use list::List;
 pub use set::Set;
 pub use sorted::SortedSet;
+pub(crate) use stream::LONGEST_NAME;
 pub use stream::{Head, Id, Pending, Progress, Stream};
 
 use alloc::boxed::Box;

@@ -168,6 +168,17 @@ pub enum Event {
         /// Where it was seen.
         index: u64,
     },
+    /// A snapshot on its way to a follower was given up, and begins anew: too much was written meanwhile.
+    Outrun {
+        /// The keyspace, or `catalog`.
+        keyspace: String,
+        /// The follower's node, if known.
+        node: Option<NodeId>,
+        /// Bytes of the snapshot that had left.
+        sent: u64,
+        /// Bytes of log since this node's own.
+        logged: u64,
+    },
     /// A witness takes no more entries: the node is at its ceiling of memory, and others lack what it keeps.
     WitnessFull {
         /// The keyspace.
@@ -284,6 +295,8 @@ pub struct ClientsConfig {
     /// Chance that nobody can guess, from the kernel: what ACL GENPASS makes passwords of. The server fills it in; a
     /// simulated node needs none.
     pub secret: [u8; 32],
+    /// How many clients the server admits, for CONFIG GET. It fills that in, too.
+    pub most: Option<usize>,
 }
 
 /// How it is found out who does not answer (`liveness`), and how a silent peer is judged that leads here (`peers`).
@@ -390,6 +403,8 @@ pub struct Status {
     pub speaks: u16,
     /// How much the partitions that it leads have to do, the busiest first.
     pub traffic: Vec<Traffic>,
+    /// Whether any client may see any key: there is no password, and there are no users.
+    pub is_public: bool,
     /// By how much this node's clock is ahead of most others, if it is wrong; else 0.
     pub clock_ahead_ms: i64,
     /// By how many parts of a million this node's monotonic clock runs faster than those of most others at least, if

@@ -5,7 +5,45 @@ use crate::group::Group;
 use crate::message::GroupId;
 use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
-use stdx::NodeId;
+use stdx::{NodeId, Numbered};
+
+/// The groups of a node, and which of them may have changed since that was last asked.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Groups {
+    all: Numbered<GroupId, Box<Group>>,
+    touched: Vec<GroupId>,
+}
+
+impl core::ops::Deref for Groups {
+    type Target = Numbered<GroupId, Box<Group>>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.all
+    }
+}
+
+impl Groups {
+    pub(crate) fn get_mut(&mut self, id: &GroupId) -> Option<&mut Box<Group>> {
+        if self.touched.last() != Some(id) {
+            self.touched.push(*id);
+        }
+        self.all.get_mut(id)
+    }
+
+    /// For what their tables need not be tended after.
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut Box<Group>> {
+        self.all.values_mut()
+    }
+
+    pub(crate) fn remove(&mut self, id: &GroupId) -> Option<Box<Group>> {
+        self.all.remove(id)
+    }
+
+    /// Those that were touched, some more than once. From now on none was.
+    pub(crate) fn touched(&mut self) -> impl Iterator<Item = GroupId> {
+        self.touched.drain(..)
+    }
+}
 
 /// Counts and orders over the groups of a node.
 #[derive(Clone, Debug, Default)]
@@ -106,7 +144,7 @@ impl Node {
     /// A replica is here from now on.
     pub(crate) fn hold(&mut self, id: GroupId, mut group: Group) {
         self.census.add(id, &mut group);
-        self.groups.insert(id, Box::new(group));
+        self.groups.all.insert(id, Box::new(group));
         self.tend_from_now(id);
     }
 

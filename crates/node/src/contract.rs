@@ -33,6 +33,7 @@ mod tests;
 
 pub use alter::alter;
 pub use data::keyspace_of;
+pub(crate) use name::is_numbered;
 pub use name::{check_name, check_zone};
 pub(crate) use parse::guarantees;
 pub use parse::{default_replicas, parse};

@@ -51,6 +51,8 @@ pub struct Group {
     pub(crate) staging: Option<Box<Staging>>,
     /// Which records are still needed.
     pub(crate) kept: Kept,
+    /// Bytes of entries that followed its last snapshot when that was done.
+    pub(crate) meanwhile: usize,
     /// Bytes of entries that it wrote once more when it last kept the node's log long.
     pub(crate) carried: u64,
     /// Whether it holds what the others hold.
@@ -201,6 +203,7 @@ impl Group {
             view: None,
             staging: None,
             kept,
+            meanwhile: 0,
             carried: 0,
             compared: Compared::default(),
             backed_up: false,

@@ -9,14 +9,17 @@
 //!
 //! Among several the one that leads the fewest is taken. Leadership is handed over by `raft::handover`, to a replica
 //! that has caught up, never while members change; [`MOST`] groups at most in an interval. One that would not go is
-//! left alone for a while, since a group takes no writes while it is handed over. An operator's word (`chosen`) goes
-//! before zone and evenness.
+//! left alone for a while, since a group takes no writes while it is handed over; and a node that won nothing of what
+//! it was given is passed over, twice as long each time: it may reach nobody but this one. An operator's word
+//! (`chosen`) goes before zone and evenness.
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
 //! than a heartbeat's interval and [`TIMES`] as long as at the best half of its peers, for [`SURE`] intervals in a
-//! row; and is so until it was not for [`HEALED`]. If all disks are slow, nobody is. One whose clock is wrong counts as
-//! slow (`clocks`); so does one that is about to be stopped, which hands over all at once ([`Node::resign`]).
+//! row; and is so until it was not for [`HEALED`]. If all disks are slow, nobody is. To write nothing heals nobody: one
+//! in doubt writes a note to find out. An engine of tables that has been silent for an interval counts as
+//! such a disk. One whose clock is wrong counts as slow (`clocks`); so does one that is about to be stopped, which
+//! hands over all at once ([`Node::resign`]).
 
 mod chosen;
 
@@ -43,6 +46,8 @@ const TOLD: usize = 8;
 /// In intervals: what was heard of a peer holds so long, and a group that would not go is left alone.
 const HOLDS: u32 = 4;
 const LEFT_ALONE: u32 = 10;
+/// A node is passed over for 2 to this power of intervals at most.
+const MOST_MISSES: u32 = 9;
 
 /// How a node fares as a leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -82,6 +87,10 @@ pub(crate) struct Leaders {
     doubts: u32,
     /// Groups that were to go, and until when they are left alone.
     tried: BTreeMap<GroupId, Instant>,
+    /// Who was given which group in the last interval.
+    given: Vec<(GroupId, NodeId)>,
+    /// How often in a row a node has won nothing of that, and until when it is given no more.
+    missed: BTreeMap<NodeId, (u32, Instant)>,
     /// This node is about to be stopped.
     resigned: bool,
 }
@@ -97,6 +106,8 @@ pub(crate) struct Pulse {
     /// In this interval: how many returned, and how long they took together.
     count: u32,
     sum: Duration,
+    /// How long they took in the last interval in which any did.
+    mean: Duration,
 }
 
 impl Pulse {
@@ -107,11 +118,11 @@ impl Pulse {
         self.sum += now.mono.since(sent);
     }
 
-    /// How long it took in this interval; zero if nothing was written.
+    /// How long it took in this interval, or when something was last written.
     fn take(&mut self, now: Instant) -> Duration {
         let (count, sum) = (core::mem::take(&mut self.count), core::mem::take(&mut self.sum));
-        let mean = if count == 0 { Duration::ZERO } else { sum / count };
-        self.sent.map_or(mean, |sent| mean.max(now.since(sent)))
+        self.mean = sum.checked_div(count).unwrap_or(self.mean);
+        self.sent.map_or(self.mean, |sent| self.mean.max(now.since(sent)))
     }
 }
 
@@ -210,8 +221,8 @@ impl Node {
         self.leaders.peers.retain(|_, (at, _)| now.mono.since(*at) < holds);
         self.leaders.held.retain(|node, _| self.leaders.peers.contains_key(node));
         self.leaders.tried.retain(|_, until| *until > now.mono);
-        let delay = self.leaders.pulse.take(now.mono);
-        self.leaders.judge(delay, self.config.heartbeat);
+        let delay = self.measure(now, out);
+        self.see_who_won(now);
         let (me, planted) = (self.identity.node, self.config.planted);
         let leads = self.census.led_by(me).filter(|id| *id != CATALOG_GROUP).count() as u64;
         self.look_at_clocks(now, holds, out);
@@ -240,6 +251,36 @@ impl Node {
         self.hand_out(now, all, out);
     }
 
+    /// How long this node takes, and whether that is slow.
+    fn measure(&mut self, now: Now, out: &mut Effects<Node>) -> Duration {
+        let hangs = Some(self.engine.silence(now)).filter(|it| *it >= self.leaders_interval());
+        let delay = self.leaders.pulse.take(now.mono).max(hangs.unwrap_or_default());
+        self.leaders.judge(delay, self.config.heartbeat);
+        let Leaders { slow, doubts, pulse, .. } = &self.leaders;
+        let is_stale = *slow && now.mono.since(pulse.last) >= self.leaders_interval() * HEALED;
+        if (*doubts > 0 || is_stale) && pulse.sent.is_none() && self.level > 0 {
+            self.note(out);
+        }
+        delay
+    }
+
+    /// Notes who leads what it was given an interval ago.
+    fn see_who_won(&mut self, now: Now) {
+        let mut won: BTreeMap<NodeId, bool> = BTreeMap::new();
+        for (id, to) in core::mem::take(&mut self.leaders.given) {
+            let Some(group) = self.groups.get(&id) else { continue };
+            *won.entry(to).or_default() |= group.leader_node() == Some(to);
+        }
+        let interval = self.leaders_interval();
+        for (node, has_won) in won {
+            let before = self.leaders.missed.remove(&node).map_or(0, |(misses, _)| misses);
+            if !has_won && !self.config.planted.is(Mutant::GiveAgain) {
+                let misses = MOST_MISSES.min(before + 1);
+                self.leaders.missed.insert(node, (misses, now.mono + interval * (1 << misses)));
+            }
+        }
+    }
+
     /// Those who could be given a group. A node that is being stopped cannot wait to hear how they fare: in a rolling
     /// restart it may have begun a moment ago.
     fn able_peers(&self, now: Now) -> BTreeMap<NodeId, Standing> {
@@ -251,7 +292,12 @@ impl Node {
         };
         let others = self.cluster.nodes.others(self.identity.node).into_iter();
         let answering = |node: &NodeId| self.answers(now, *node) && !self.alive.is_silent(*node);
-        others.filter(answering).filter_map(fares).collect()
+        let is_due = |node: &NodeId| {
+            self.leaders.resigned
+                || self.leaders.slow
+                || self.leaders.missed.get(node).is_none_or(|(_, until)| *until <= now.mono)
+        };
+        others.filter(answering).filter(is_due).filter_map(fares).collect()
     }
 
     /// This node is about to be stopped. What it leads then has no leader for an election timeout; what it hands over,
@@ -305,6 +351,7 @@ impl Node {
             }
             let replica = group.info.keyspace.replica_on(to).expect("a member");
             self.leaders.tried.insert(id, now.mono + self.leaders_interval() * LEFT_ALONE);
+            self.leaders.given.push((id, to));
             self.drive(now, id, Input::Request(raft::Request::Transfer { to: replica }), out);
         }
     }

@@ -129,9 +129,12 @@ impl Node {
     /// Whether neither this node nor any that it can ask hears another. Only SWIM asks: to a listener a node that is
     /// cut off from it alone looks the same.
     pub(crate) fn is_down(&self, node: NodeId) -> bool {
-        self.config.detector == Detector::Swim
-            && self.alive.is_silent(node)
-            && self.standing(node).is_some_and(|standing| !standing.may_live())
+        self.config.detector == Detector::Swim && self.alive.is_silent(node) && self.is_dead(node)
+    }
+
+    /// Whether gossip has given a node up.
+    pub(crate) fn is_dead(&self, node: NodeId) -> bool {
+        self.standing(node).is_some_and(|standing| !standing.may_live())
     }
 
     /// Whether somebody has asked it in vain, and it may still contradict.
@@ -151,7 +154,7 @@ impl Node {
     }
 
     /// Every node says something to each within half of this time.
-    fn lately(&self) -> Duration {
+    pub(crate) fn lately(&self) -> Duration {
         self.config.heartbeat * self.often() * 2
     }
 }

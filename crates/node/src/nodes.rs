@@ -44,6 +44,7 @@ impl Node {
         if register.version() > self.cluster.nodes.version() {
             self.cluster.nodes = register;
             out.persist(Record::Cluster(self.cluster.clone()));
+            self.alive.forget(|node| self.cluster.nodes.is_gone(node));
             let places = self.cluster.nodes.places();
             if let Some(group) = self.groups.get_mut(&CATALOG_GROUP) {
                 group.info.keyspace.members = places;

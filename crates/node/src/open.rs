@@ -5,7 +5,7 @@ use crate::catalog::CATALOG_GROUP;
 use crate::identity::next_life;
 use crate::invitation::Cluster;
 use crate::message::{Identity, Lost, Record, Replica};
-use crate::recover::{Sorted, Start, first_replicas, outlines, rebuild, touches_identity};
+use crate::recover::{Outline, Sorted, Start, first_replicas, rebuild, touches_identity};
 use crate::state::Node;
 use core::fmt;
 use protocol::{Host, Record as _};
@@ -167,14 +167,16 @@ pub fn start<D: Disk>(
         }
     }
     let forgotten = u64::from(config.planted.is(Mutant::ForgetLastRecord));
-    let (end, mut records) = (Position(recovery.next.0.saturating_sub(forgotten)), Vec::new());
+    let (end, mut outline) =
+        (Position(recovery.next.0.saturating_sub(forgotten)), Outline::default());
     read(&mut log, |(at, record)| {
         onlooker(at, &record);
-        if at < end && (records.is_empty() || outlines(&record)) {
-            records.push((at, record));
+        if at < end {
+            outline.take(at, record);
         }
         Ok(())
     })?;
+    let mut records = outline.records;
     let notes = last_notes(&config, &records)?;
     let known = cluster(&config, &records)?;
     let base = next_base(&config, &known, (recovery.next, &mut rng), &records)?;

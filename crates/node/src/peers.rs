@@ -110,6 +110,11 @@ impl Peers {
         })
     }
 
+    /// Forgets those who are nodes no more.
+    pub(crate) fn forget(&mut self, is_gone: impl Fn(NodeId) -> bool) {
+        self.0.retain(|node, _| !is_gone(*node));
+    }
+
     /// Whether a peer understands what release 0.1 does not.
     pub(crate) fn understands(&self, node: NodeId) -> bool {
         self.level(node) > 0
@@ -258,9 +263,20 @@ impl Node {
             self.alive.0.get_mut(&node).expect("just seen").silent = true;
             self.tell(now, (node, node), |peer| Request::PeerDown { peer }, out);
         }
+        self.miss_the_dead(now, out);
         self.dismiss_absent(now, out);
         self.vouch(now, out);
         self.listen_until(next);
+    }
+
+    /// Gossip says once that a node is dead. One that was still heard here then is given up when it falls silent.
+    fn miss_the_dead(&mut self, now: Now, out: &mut Effects<Node>) {
+        let heard = self.alive.0.iter().filter(|(_, peer)| !peer.silent).map(|(node, _)| *node);
+        let is_due =
+            |node: &NodeId| self.is_dead(*node) && !self.alive.is_heard(now, *node, self.lately());
+        for node in heard.filter(is_due).collect::<Vec<_>>() {
+            self.given_up(now, node, out);
+        }
     }
 
     /// Whether the node leads a group that has a replica here.

@@ -2,7 +2,7 @@
 
 mod sorted;
 
-pub(crate) use sorted::{Sorted, outlines};
+pub(crate) use sorted::{Outline, Sorted};
 
 use crate::api::{Config, Event};
 use crate::catalog::{CATALOG_GROUP, DEFAULT_GROUP, Served};
@@ -104,6 +104,7 @@ pub(crate) fn rebuild(
         moves,
         cleared: BTreeSet::new(),
         on_disk: BTreeSet::new(),
+        engine: Default::default(),
         used: 0,
         tables: 0,
     };
@@ -255,7 +256,7 @@ impl Node {
     /// Creates the replicas that the catalog places here and that do not exist yet.
     pub(crate) fn create_replicas(&mut self, now: Now, out: &mut Effects<Node>) {
         let me = self.identity.node;
-        let missing: Vec<Replica> = self
+        let mut missing: Vec<Replica> = self
             .catalog()
             .partitions()
             // One that is dropped at once is still to be closed.
@@ -270,18 +271,19 @@ impl Node {
             })
             .filter(|info| !self.moves.is_gone(info.group, info.replica))
             .collect();
+        missing.retain(|info| !self.is_lost_before_it_begins(info, out));
+        let founders = |info: &Replica| {
+            let it = self.catalog().partition(info.group)?.newest_move.as_ref()?;
+            Some((info.group, it.founders.clone()))
+        };
+        let founders: Vec<_> = missing.iter().filter_map(founders).collect();
+        if !founders.is_empty() {
+            // First: the record of a replica that joins would else mean that it founds the group.
+            self.moves.founders.extend(founders);
+            out.persist(Record::Moves(self.moves.clone()));
+        }
         for info in missing {
             let id = info.group;
-            if self.is_lost_before_it_begins(&info, out) {
-                continue;
-            }
-            let partition = self.catalog().partition(id);
-            if let Some(it) = partition.and_then(|partition| partition.newest_move.as_ref()) {
-                let founders = it.founders.clone();
-                // First: the record of a replica that joins would else mean that it founds the group.
-                self.moves.founders.insert(id, founders);
-                out.persist(Record::Moves(self.moves.clone()));
-            }
             let at = out.persist(Record::Created(Box::new(info.clone())));
             let machine = Machine::keyspace(self.empty_db(&info), self.config.planted);
             let rng = self.rng.fork(id);

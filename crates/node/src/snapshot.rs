@@ -15,7 +15,7 @@ use raft::Mark;
 use stdx::{Bytes, Mutant, NodeId, Now, Position};
 use storage::Lookup;
 
-/// A log may outweigh the state so many times while a view is frozen for a follower.
+/// A log may grow by so many times the state while a view is frozen for a follower.
 const TOO_LONG: u64 = 4;
 
 /// Log of so many bytes stays in memory however small the state is.
@@ -147,19 +147,23 @@ fn hold(state: u64, floor: u64) -> usize {
 }
 
 impl Node {
-    /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node.
+    /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node. What was
+    /// logged while the last one was written does not count: else a large table on disk would be frozen for one after
+    /// the other, and never for a follower or a backup.
     pub(crate) fn maybe_snapshot(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let floor = self.config.snapshot_bytes;
         let limit = self.cache_limit();
         let Some(group) = self.groups.get_mut(&id) else { return };
         group.drop_overtaken();
-        let (log, state) = (group.raft.log_bytes() as u64, group.snapshot_after(limit));
+        let excused = if self.config.planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
+        let log = group.raft.log_bytes().saturating_sub(excused) as u64;
+        let state = group.snapshot_after(limit);
         let least = floor.max(state);
         let keeps_all = group.backed_up || group.is_being_rebuilt();
         group.raft.set_hold(if keeps_all { usize::MAX } else { hold(state, floor) });
         let outweighs = log > least;
         if log > TOO_LONG * least {
-            self.give_up_sending(id);
+            self.give_up_sending(id, log, out);
         }
         let group = &self.groups[&id];
         if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
@@ -200,13 +204,21 @@ impl Node {
 
     /// Ends a transfer whose follower is too slow for what is written meanwhile: our own snapshot cannot be
     /// written while a view is frozen for it, and the log would grow for as long as it likes. The core starts over.
-    fn give_up_sending(&mut self, id: GroupId) {
+    fn give_up_sending(&mut self, id: GroupId, logged: u64, out: &mut Effects<Node>) {
         let group = self.groups.get_mut(&id).expect("just seen");
-        let sending = |view: &View| matches!(view.purpose, Purpose::Send { .. });
-        if group.view.as_deref().is_some_and(sending) && !self.config.planted.is(Mutant::KeepView) {
-            group.view = None;
-            group.machine.thaw();
+        let Some(View { purpose: Purpose::Send { to, .. }, bytes: sent, .. }) =
+            group.view.as_deref()
+        else {
+            return;
+        };
+        if self.config.planted.is(Mutant::KeepView) {
+            return;
         }
+        let (served, sent) = (&group.info.keyspace, *sent);
+        let (keyspace, node) = (served.name.clone(), served.node_of(*to));
+        Node::event(out, Event::Outrun { keyspace, node, sent, logged });
+        group.view = None;
+        group.machine.thaw();
     }
 
     fn may_freeze(&mut self, id: GroupId) -> bool {
@@ -318,6 +330,7 @@ impl Node {
         let group = self.groups.get_mut(&id).expect("snapshotted groups exist");
         assert!(first >= group.kept.first, "a snapshot older than the one before");
         group.kept = Kept::new(first, logged);
+        group.meanwhile = group.raft.log_bytes();
         self.census.weigh(id, group);
         self.release_log(out);
     }

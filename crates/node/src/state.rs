@@ -37,7 +37,7 @@ pub struct Node {
     pub(crate) level: u16,
     /// Waits for its end.
     pub(crate) stopped: bool,
-    pub(crate) groups: stdx::Numbered<GroupId, Box<Group>>,
+    pub(crate) groups: crate::census::Groups,
     /// What is known of all of them without a look at each.
     pub(crate) census: Census,
     /// What a core emits while it is driven.
@@ -83,6 +83,7 @@ pub struct Node {
     pub(crate) cleared: BTreeSet<GroupId>,
     /// The groups whose tables are on disk.
     pub(crate) on_disk: BTreeSet<GroupId>,
+    pub(crate) engine: crate::tables::Asked,
     /// Bytes of keys and entries in memory, of all groups.
     pub(crate) used: u64,
     /// Names tables.
@@ -162,6 +163,7 @@ impl Node {
             level: self.level,
             speaks: self.config.level,
             traffic: self.traffic(now),
+            is_public: self.lets_anybody_in() && !self.catalog().has_users(),
             clock_ahead_ms: self.clocks.off.map_or(0, |micros| micros / 1000),
             clock_faster_ppm: self.rates.off.unwrap_or(0),
         }

@@ -87,7 +87,7 @@ impl Node {
         self.pump_all(now, out);
         self.shed(out);
         self.leave(now, out);
-        self.tend(out);
+        self.tend(now, out);
         if self.stopped {
             self.fall_silent();
         }

@@ -14,10 +14,11 @@ use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Proposal};
 use crate::staging::Staging;
 use crate::state::Node;
+use alloc::collections::BTreeSet;
 use data::Db;
 use protocol::Effects;
 use raft::Kind;
-use stdx::{Now, Prng};
+use stdx::{Duration, Instant, Now, Prng};
 use storage::{Answer, Ask, Needs, Stretch};
 use wire::resp::Reply;
 
@@ -29,6 +30,35 @@ const KEYS_AHEAD: usize = 1024;
 pub(crate) const LEAST_BACKLOG: u64 = 256 << 10;
 /// Every table has this much memory, however many there are.
 const LEAST_CACHE: u64 = 16 << 10;
+
+/// What a node remembers of its engine.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Asked {
+    /// How much each table was last told to keep.
+    limit: u64,
+    /// How many loads and writes it has yet to answer, and since when it has answered none.
+    open: u64,
+    since: Instant,
+}
+
+impl Asked {
+    fn asked(&mut self, now: Now, ask: &Ask) {
+        if matches!(ask, Ask::Load { .. } | Ask::Write { .. }) {
+            self.since = if self.open == 0 { now.mono } else { self.since };
+            self.open += 1;
+        }
+    }
+
+    fn answered(&mut self, now: Now, answer: &Answer) {
+        let is_counted = !matches!(answer, Answer::Chunk { .. });
+        (self.open, self.since) = (self.open.saturating_sub(u64::from(is_counted)), now.mono);
+    }
+
+    /// For how long it has owed an answer, and given none.
+    pub(crate) fn silence(&self, now: Now) -> Duration {
+        if self.open == 0 { Duration::ZERO } else { now.mono.since(self.since) }
+    }
+}
 
 impl Operation {
     /// Client commands, and whether those that add are refused for want of memory.
@@ -205,13 +235,18 @@ impl Node {
         }
     }
 
-    /// The step is over: every table on disk gives back memory, and asks what it has to ask.
-    pub(crate) fn tend(&mut self, out: &mut Effects<Node>) {
+    /// The step is over: each table on disk that it has touched gives back memory, and asks what it has to ask. All do
+    /// when their share of the cache has changed.
+    pub(crate) fn tend(&mut self, now: Now, out: &mut Effects<Node>) {
         if self.on_disk.is_empty() {
-            return;
+            return drop(self.groups.touched());
         }
         let limit = self.cache_limit();
-        let ids: Vec<GroupId> = self.on_disk.iter().copied().collect();
+        let mut ids: BTreeSet<GroupId> =
+            self.groups.touched().filter(|id| self.on_disk.contains(id)).collect();
+        if core::mem::replace(&mut self.engine.limit, limit) != limit {
+            ids.clone_from(&self.on_disk);
+        }
         for id in ids {
             let group = self.groups.get_mut(&id).expect("tended since it was here");
             let mut live = Vec::new();
@@ -221,6 +256,7 @@ impl Node {
                 db.trim(limit);
                 for ask in db.take_asks() {
                     group.tables.insert(ask.table());
+                    self.engine.asked(now, &ask);
                     out.output_early(Output::Table(ask)); // Early: it promises nothing (module).
                 }
             }
@@ -234,6 +270,7 @@ impl Node {
             });
             self.weigh(id);
         }
+        drop(self.groups.touched());
     }
 
     /// How many bytes of a group's writes may wait to be applied.
@@ -260,6 +297,7 @@ impl Node {
 
     /// The engine has answered.
     pub(crate) fn table_answered(&mut self, now: Now, answer: Answer, out: &mut Effects<Node>) {
+        self.engine.answered(now, &answer);
         let (table, id) = (answer.table(), answer.table().group);
         let Some(group) = self.groups.get_mut(&id) else { return };
         let mut all = machines(&mut group.machine, &mut group.staging, &mut group.compared);

@@ -261,6 +261,8 @@ pub enum Request {
         /// The peer.
         peer: NodeId,
     },
+    /// What the host has asked of the leader for a client was not answered: a quiet follower has a deadline again.
+    Unanswered,
     /// Make these the members: any number of changes in one step (section 4.3). Answered by [`Output::Appended`] of
     /// the entry that begins it, or [`Output::ChangeRefused`], in the same step. It is done when a configuration that
     /// is not joint is committed; whoever leads goes on with it.

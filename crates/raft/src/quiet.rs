@@ -27,7 +27,8 @@
 //! its life, quiet or awake, or it has stepped down by a message of somebody who is awake, and is awake itself; or its
 //! node is silent or in a new life, which the follower's host sees by itself and says. A lost wake-up is no more than a
 //! lost heartbeat: the leader is awake and sends the next. A follower that was started again is armed; if its leader is
-//! quiet, it is woken by `PeerUp`, or by the pre-vote.
+//! quiet, it is woken by `PeerUp`, or by the pre-vote. A leader whose node is heard but does not hear is noticed when
+//! it matters: a follower whose host has asked it in vain is armed (`Unanswered`).
 //!
 //! **Safety.** Being quiet changes deadlines only. A quiet follower's `heard` is as old as it is: it refuses votes for
 //! what it promised and no longer; so a lease runs out by itself, and who wakes a follower leaves the promise whole.
@@ -317,6 +318,20 @@ impl Raft {
         self.deadline = now.max(promised) + self.prng.span(Duration::ZERO, to - from);
         self.deadline = self.deadline + self.reluctance();
         assert!(!self.rest.quiet, "a follower without a deadline and without a leader");
+        Ok(())
+    }
+
+    /// A leader that hears the question again wakes, and is heard long before this deadline.
+    pub(crate) fn on_unanswered(&mut self, now: Instant) -> Handled {
+        if !self.rest.quiet || self.is_leading() || self.config.planted.is(Mutant::TrustDeafLeader)
+        {
+            return Err(Ignored::WrongRole);
+        }
+        if !self.may_stand() {
+            return Err(Ignored::NotAVoter);
+        }
+        self.arm_election(now);
+        assert!(self.deadline > now, "it stands before the leader could answer");
         Ok(())
     }
 

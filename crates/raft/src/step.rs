@@ -67,6 +67,7 @@ impl Raft {
             Request::GoQuiet { without } => self.on_go_quiet(now, &without, out),
             Request::PeerDown { peer } => self.on_peer_down(now, peer),
             Request::PeerUp { .. } => self.on_peer_up(),
+            Request::Unanswered => self.on_unanswered(now),
             Request::Change { context, voters, learners } => {
                 self.on_change(now, context, voters, learners, out)
             }

@@ -39,6 +39,13 @@ pub(crate) fn report(event: Event) {
                 index, "replicas differ and no majority agrees: restore or rebuild by hand"
             );
         }
+        Event::Outrun { keyspace, node, sent, logged } => warn!(
+            keyspace,
+            node = node.map(|node| node.0),
+            sent,
+            logged,
+            "writes outran a snapshot, it begins anew; if that goes on, raise `transfer-rate` or `snapshot-bytes`"
+        ),
         Event::WitnessFull { keyspace, bytes } => error!(
             keyspace,
             bytes,

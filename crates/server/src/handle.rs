@@ -263,6 +263,7 @@ pub(crate) fn start_with<P: Served, J: Journal>(
     let no_chance = |e| StartError::Machine("read /dev/urandom", e);
     let seed = u64::from_le_bytes(clock::chance().map_err(no_chance)?);
     options.config.clients.secret = clock::chance().map_err(no_chance)?;
+    options.config.clients.most = Some(options.max_clients);
     let addresses = listeners.addresses;
     let progress = Progress::default();
     let (stop, ended) = (Arc::new(Notify::new()), Arc::new(Notify::new()));

@@ -53,7 +53,7 @@ pub(crate) fn serve<P: Served>(
         }
     });
     let (ask, questions) = mpsc::channel(QUESTIONS);
-    tokio::task::spawn_local(answer(questions, shard, log));
+    tokio::task::spawn_local(answer(questions, (shard, certified), log));
     let router = Router::new()
         .route("/livez", get(|State(q)| page(q, Topic::Live)))
         .route("/readyz", get(|State(q)| page(q, Topic::Ready)))
@@ -89,7 +89,7 @@ async fn page(questions: Questions, topic: Topic) -> Response {
 
 async fn answer<P: Served>(
     mut questions: mpsc::Receiver<Question>,
-    shard: Rc<Shard<P>>,
+    (shard, certified): (Rc<Shard<P>>, bool),
     log: LogMetrics,
 ) {
     while let Some((topic, reply)) = questions.recv().await {
@@ -99,7 +99,7 @@ async fn answer<P: Served>(
         let answer = match topic {
             Topic::Live => (StatusCode::OK, "ok\n".to_owned()),
             Topic::Ready => readiness(&shard.status(), shard.draining.get()),
-            Topic::Top => (StatusCode::OK, top(&shard.status())),
+            Topic::Top => (StatusCode::OK, top(&shard.status(), certified)),
             Topic::Metrics => (StatusCode::OK, render(&shard.status(), machine(&shard, &log))),
         };
         // Whoever asked may have given up.
@@ -107,8 +107,10 @@ async fn answer<P: Served>(
     }
 }
 
-/// What the partitions that this node leads have to do, the busiest first.
-fn top(status: &Status) -> String {
+/// What the partitions that this node leads have to do, the busiest first. Nobody is asked who they are: so keys are
+/// named only where clients are not asked either.
+fn top(status: &Status, certified: bool) -> String {
+    let names_keys = status.is_public && !certified;
     let row = |it: &Traffic| {
         let key = |(key, share): &(Bytes, u64)| {
             let key = String::from_utf8_lossy(key);
@@ -118,8 +120,8 @@ fn top(status: &Status) -> String {
             "partition": it.partition,
             "reads_per_second": it.reads,
             "writes_per_second": it.writes,
-            "hot_keys": it.hot.iter().map(key).collect::<Vec<_>>(),
-            "advice": it.advice,
+            "hot_keys": names_keys.then(|| it.hot.iter().map(key).collect::<Vec<_>>()),
+            "advice": names_keys.then_some(&it.advice),
         })
     };
     let rows: Vec<_> = status.traffic.iter().map(row).collect();

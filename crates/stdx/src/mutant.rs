@@ -43,6 +43,8 @@ pub enum Mutant {
     PeerDownUnheard,
     /// raft: a quiet leader is not woken when the node of a member is heard again.
     PeerUpUnheard,
+    /// raft: a quiet follower sleeps on although its leader answers nothing.
+    TrustDeafLeader,
     /// raft: a leader that its configuration has removed counts itself.
     CountItselfRemoved,
     /// raft: in a joint configuration a majority of the new half is enough.
@@ -175,6 +177,8 @@ pub enum Mutant {
     IgnoreSlowness,
     /// node: leaders stay out of the zone that their keyspace prefers.
     IgnoreZone,
+    /// node: a node that wins nothing of what it is handed is handed more as soon as any other.
+    GiveAgain,
     /// node: chunks of snapshots leave as fast as they are asked for.
     SendAtOnce,
     /// node: a slow transfer keeps its view, whatever the log weighs meanwhile.
@@ -315,6 +319,10 @@ pub enum Mutant {
     ChangeBeforeStored,
     /// node: the view of a transfer that was begun anew stays frozen when the new one ends.
     KeepEarlierView,
+    /// node: what was logged during a snapshot counts towards the next, which may follow at once.
+    HogView,
+    /// node: a request whose deadline passes is never answered.
+    ExpireSilently,
     /// node: a read is confirmed by the answer to what was asked before it came.
     ReadRidesOnEarlierQuestion,
     /// raft: a snapshot is installed over a state that is newer.

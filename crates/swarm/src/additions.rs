@@ -57,7 +57,8 @@ impl Seen {
                 continue;
             };
             let returned = op.returned.unwrap_or(u64::MAX);
-            counter.places.push(Place { invoked: op.invoked, returned, from, to, number });
+            let (process, invoked) = (op.process, op.invoked);
+            counter.places.push(Place { process, invoked, returned, from, to, number });
         }
         if let Some(wrong) = no_sum {
             return Some(Err(wrong));

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 /// An operation's place: it happened when the value had grown from `from` to `to`, in bytes or as a sum.
 pub(crate) struct Place {
+    pub(crate) process: u64,
     pub(crate) invoked: u64,
     pub(crate) returned: u64,
     pub(crate) from: u64,
@@ -82,7 +83,8 @@ impl Seen {
                 let known = matches!(op.outcome, Outcome::Ok(_));
                 let returned = op.returned.filter(|_| known).unwrap_or(u64::MAX);
                 let (from, to) = (from as u64, to as u64);
-                let place = Place { invoked: op.invoked, returned, from, to, number };
+                let place =
+                    Place { process: op.process, invoked: op.invoked, returned, from, to, number };
                 places.entry(&part.key).or_default().push(place);
             }
         }
@@ -90,7 +92,24 @@ impl Seen {
     }
 }
 
-/// Nothing that began after another had ended comes before it.
+/// Nothing comes before what its client had asked before, and was answered.
+fn in_turn(places: &mut [Place]) -> Result<(), (String, Vec<usize>)> {
+    places.sort_unstable_by_key(|place| (place.invoked, place.number));
+    let mut last: BTreeMap<u64, &Place> = BTreeMap::new();
+    for place in &*places {
+        if let Some(before) = last.get(&place.process).filter(|before| place.from < before.to) {
+            let (number, before) = (place.number, before.number);
+            let text = format!("operation {number} comes before operation {before} of its client");
+            return Err((text, vec![before, number]));
+        }
+        if place.returned < u64::MAX {
+            last.insert(place.process, place);
+        }
+    }
+    Ok(())
+}
+
+/// Nothing that began after another had ended comes before it, and pipelines keep their order.
 pub(crate) fn in_time(mut places: Vec<Place>) -> Result<(), (String, Vec<usize>)> {
     let mut ends: Vec<(u64, u64, usize)> =
         places.iter().map(|place| (place.returned, place.to, place.number)).collect();
@@ -98,7 +117,7 @@ pub(crate) fn in_time(mut places: Vec<Place>) -> Result<(), (String, Vec<usize>)
     places.sort_unstable_by_key(|place| place.invoked);
     let mut ended = ends.into_iter().peekable();
     let mut furthest = (0, 0);
-    for place in places {
+    for place in &places {
         while let Some((_, to, number)) = ended.next_if(|(at, ..)| *at < place.invoked) {
             furthest = furthest.max((to, number));
         }
@@ -110,5 +129,5 @@ pub(crate) fn in_time(mut places: Vec<Place>) -> Result<(), (String, Vec<usize>)
             return Err((text, vec![furthest.1, place.number]));
         }
     }
-    Ok(())
+    in_turn(&mut places)
 }

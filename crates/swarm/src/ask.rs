@@ -13,6 +13,8 @@ use wire::resp::Args;
 
 /// A probe without a connection tries again after this long.
 const RECONNECT: Duration = Duration::from_millis(25);
+/// It asks for so many keys in one pipeline.
+const AT_ONCE: usize = 256;
 
 impl Client {
     /// Whether it has asked what is not answered yet.
@@ -55,9 +57,13 @@ impl Run<'_> {
         let Some(probe) = &mut it.probe else { return };
         let Some(asked) = probe.agenda.pop() else { return };
         let asked = probe.source.anew(asked);
-        probe.agenda.push(asked.clone());
+        probe.agenda.push(asked);
+        probe.refused = false;
+        let reads = probe.agenda.iter().rev().take_while(|asked| asked.is(0, "GET"));
+        let count = reads.take(AT_ONCE).count().max(1);
+        let asked: Vec<Args> = probe.agenda.iter().rev().take(count).cloned().collect();
         let db = probe.db;
-        self.send(client, db, &[asked]);
+        self.send(client, db, &asked);
     }
 
     /// A probe goes on after this long or less.
@@ -156,28 +162,27 @@ impl Run<'_> {
             return self.watch_patience(client);
         }
         self.counters.add("clients that lost patience", 1);
-        self.close(client);
-        self.hang_up(client);
+        let Some(link) = self.hang_up(client) else { return };
+        if link.conn.0.is_multiple_of(2) {
+            // A node that is down needs no telling.
+            let _ = self.world.request(link.node, Request::Closed { conn: link.conn });
+        } else {
+            self.deserted.push(link);
+        }
     }
 
-    /// What the client was waiting for, nobody will ever tell.
-    pub(crate) fn hang_up(&mut self, client: usize) {
+    /// What the client was waiting for, it will never hear. Answers the connection that it had.
+    pub(crate) fn hang_up(&mut self, client: usize) -> Option<Link> {
         let it = &mut self.clients[client];
-        if let Some(link) = it.link.take() {
+        let link = it.link.take();
+        if let Some(link) = &link {
             self.counters.add("connections lost", 1);
             let lost = link.pending.iter().filter(|pending| pending.number.is_some()).count();
             self.counters.add("outcomes lost with a connection", lost as u64);
         }
         it.watched = Watched::No;
         self.probe_in(client, RECONNECT);
-    }
-
-    pub(crate) fn close(&mut self, client: usize) {
-        if let Some(link) = &self.clients[client].link {
-            let (node, conn) = (link.node, link.conn);
-            // A node that is down needs no telling.
-            let _ = self.world.request(node, Request::Closed { conn });
-        }
+        link
     }
 }
 

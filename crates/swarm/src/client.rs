@@ -40,6 +40,8 @@ pub(crate) struct Probe {
     pub(crate) source: Source,
     /// What it still has to do, last first.
     pub(crate) agenda: Vec<Args>,
+    /// Whether a part of its pipeline has failed: it is asked again from there.
+    pub(crate) refused: bool,
 }
 
 /// A connection.

@@ -180,6 +180,7 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::NoMajority { keyspace, index } => {
             format!("finds no majority that agrees on {keyspace} at {index}")
         }
+        Event::Outrun { keyspace, .. } => format!("gives up sending a snapshot of {keyspace}"),
         Event::WitnessFull { keyspace, .. } => format!("has no room for the log of {keyspace}"),
         Event::Clock { ahead_ms: Some(by) } => format!("finds its clock wrong, {by} ms ahead"),
         Event::Clock { ahead_ms: None } => "finds its clock right again".into(),

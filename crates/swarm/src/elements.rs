@@ -56,6 +56,11 @@ impl Source {
             (b"sorted", true) => args(&[b"ZSCORE", name, b"a"]),
             (_, true) => args(&[b"LRANGE", name, b"0", b"-1"]),
             (b"list", false) => args(&[b"RPUSH", name, self.element().as_bytes()]),
+            (b"set", false) => args(&[b"SADD", name, b"a"]),
+            (b"sorted", false) => {
+                let score = self.prng.range(1, 1 << 40).to_string();
+                args(&[b"ZADD", name, score.as_bytes(), b"a"])
+            }
             (_, false) => args(&[b"HSET", name, b"a", &self.value()]),
         }
     }

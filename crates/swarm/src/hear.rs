@@ -8,7 +8,7 @@ use crate::report::Verdict;
 use crate::run::{Run, TICK};
 use check::Key;
 use check::Outcome;
-use node::{ConnId, Event as Told, Output};
+use node::{ConnId, Event as Told, Output, Request};
 use sim::What;
 use std::hash::Hasher;
 use stdx::{Digest, Mutant, NodeId};
@@ -17,8 +17,14 @@ use wire::resp::Reply;
 impl Run<'_> {
     pub(crate) fn output(&mut self, node: NodeId, output: Output) -> Result<(), Verdict> {
         match output {
-            Output::Reply { conn, bytes, .. } => self.reply(node, conn, &bytes),
+            Output::Reply { conn, bytes, report, .. } => {
+                if report {
+                    let _ = self.world.request(node, Request::Written { conn }); // Unless it is down.
+                }
+                self.reply(node, conn, &bytes)
+            }
             Output::Close { conn, .. } => {
+                self.deserted.retain(|link| link.conn != conn);
                 if let Some(client) = self.holder(node, conn) {
                     self.hang_up(client);
                 }
@@ -84,12 +90,19 @@ impl Run<'_> {
                 let text = describe::told(node, event);
                 return Err(Verdict::Unsafe(format!("node {node} {text}")));
             }
-            Told::Leader { .. } | Told::SlowListener { .. } | Told::WitnessFull { .. } => {}
+            Told::Leader { .. }
+            | Told::SlowListener { .. }
+            | Told::Outrun { .. }
+            | Told::WitnessFull { .. } => {}
         }
         Ok(())
     }
 
     fn reply(&mut self, node: NodeId, conn: ConnId, bytes: &[u8]) -> Result<(), Verdict> {
+        if let Some(link) = self.deserted.iter_mut().find(|link| link.conn == conn) {
+            link.answers(bytes).map_err(Verdict::Unsafe)?;
+            self.deserted.retain(|link| !link.pending.is_empty());
+        }
         let Some(client) = self.holder(node, conn) else { return Ok(()) };
         let mut digest = Digest::default();
         digest.write(bytes);
@@ -120,6 +133,9 @@ impl Run<'_> {
                 Refusal::NoQuorum => "answered no quorum",
                 Refusal::Later => "answered try again",
                 Refusal::Unknown => "answered unknown",
+                Refusal::Invalid if is_valid(pending) && !text.contains("needs feature level") => {
+                    return Err(format!("a valid command is answered {text}"));
+                }
                 Refusal::Invalid => "answered invalid",
             };
             self.counters.add(kind, 1);
@@ -167,8 +183,9 @@ impl Run<'_> {
         if let (Outcome::Ok(_), Meaning::Operation { parts, .. }) = (&result, &pending.meaning) {
             self.scan.written(parts);
         }
-        if matches!(result, Outcome::Ok(_)) {
-            it.probe.as_mut().and_then(|probe| probe.agenda.pop());
+        if let Some(probe) = &mut it.probe {
+            probe.refused |= !matches!(result, Outcome::Ok(_));
+            probe.agenda.pop_if(|_| !probe.refused);
         }
         if let Some(number) = pending.number
             && result != Outcome::Unknown
@@ -177,6 +194,13 @@ impl Run<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether a command is one on keys, which no state makes an error of. To drop a keyspace may be.
+fn is_valid(pending: &Pending) -> bool {
+    let drops = |parts: &[Part]| parts.iter().any(|part| part.command == Command::Drop);
+    pending.number.is_some()
+        && !matches!(&pending.meaning, Meaning::Operation { parts, .. } if drops(parts))
 }
 
 fn guard(watched: &Watched, key: &Key, result: &Outcome<Vec<Answer>>) -> Watched {

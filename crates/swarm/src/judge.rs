@@ -217,10 +217,18 @@ impl Seen {
                 return;
             }
         }
-        let gone = history.invoked(u64::MAX, parts, least);
-        if let (Outcome::Ok(_), Some(returned)) = (&op.outcome, op.returned) {
-            let most = returned + nanos(after) + nanos(error);
-            history.returned(gone, most.max(least), Outcome::Ok(vec![Answer::Done]));
+        let written = op.returned.filter(|_| matches!(op.outcome, Outcome::Ok(_)));
+        // While the write is under way it may happen, but does not count: placed before the write it would do nothing.
+        if written.is_none_or(|written| least <= written) {
+            history.invoked(u64::MAX, parts.clone(), least);
+        }
+        if let Some(written) = written {
+            let gone = history.invoked(u64::MAX, parts, least.max(written + 1));
+            let most = written + nanos(after) + nanos(error);
+            history.returned(gone, most, Outcome::Ok(vec![Answer::Done]));
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

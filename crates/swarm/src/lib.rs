@@ -3,13 +3,13 @@
 //!
 //! | file | what |
 //! | --- | --- |
-//! | `setup` | [`Options`], and what is drawn from the seed |
+//! | `setup` | [`Options`], and what is drawn from the seed; `mix`: of faults |
 //! | `contracts` | what `default` promises there |
 //! | `pace` | [`Pace`]: what is not drawn, to measure speed by |
 //! | `boot` | nodes, made as the server makes them |
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
-//! | `workload` | what clients ask; `elements`: of hashes, sets, sorted sets and lists |
+//! | `workload` | what clients ask; `elements`: of hashes, sets, sorted sets and lists; `bulk`: in quantity |
 //! | `moves` | what an operator asks: keyspaces that move to other nodes |
 //! | `joins` | the same: nodes that join and leave |
 //! | `cuts`, `scans` | the same: partitions that are split and joined; a SCAN beside it, and what it must meet |
@@ -40,6 +40,7 @@ mod additions;
 mod appends;
 mod ask;
 mod boot;
+mod bulk;
 mod client;
 mod contracts;
 mod cuts;
@@ -52,6 +53,7 @@ mod hear;
 mod joins;
 mod judge;
 mod meaning;
+mod mix;
 pub mod model;
 mod moves;
 mod pace;

@@ -216,6 +216,10 @@ impl Model for Strings {
         op.iter().all(|part| reads(&part.command))
     }
 
+    fn is_pipelined(&self, op: &Vec<Part>) -> bool {
+        !op.iter().any(|part| matches!(part.command, Command::Expire(_)))
+    }
+
     fn keys(&self, op: &Vec<Part>) -> Vec<Key> {
         op.iter().map(|part| part.key.clone()).collect()
     }

@@ -1,7 +1,7 @@
 //! Configurations that are not drawn: what the simulator's own speed is measured by.
 
 use crate::joins::members;
-use crate::setup::{Draw, Options, Profile, Setup, Workload};
+use crate::setup::{Draw, Options, Profile, Setup, Workload, ms};
 use node::{Address, Config};
 use sim::{NemesisConfig, WorldConfig};
 use stdx::{Duration, NodeId, WallClock};
@@ -16,10 +16,6 @@ pub enum Pace {
     Saturated,
 }
 
-const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
-
 impl Pace {
     /// What the plan is made from. Without a workload of the caller's, the steady ones go
     /// through all, and the saturated ones read and write registers.
@@ -29,7 +25,7 @@ impl Pace {
         let usual = if steady { Workload::ALL[counted] } else { Workload::Registers };
         let workload = options.workload.unwrap_or(usual);
         // Where expiry is judged, clocks must not jump.
-        let clock_jump = if workload == Workload::Expiry { 0 } else { 2 };
+        let clock_jump = if workload.expires() { 0 } else { 2 };
         let faults = NemesisConfig { clock_jump, ..NemesisConfig::default() };
         let world = WorldConfig { planted: options.planted, ..WorldConfig::default() };
         let setup = Setup {

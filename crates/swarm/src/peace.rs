@@ -3,9 +3,10 @@
 use crate::client::Probe;
 use crate::report::Verdict;
 use crate::run::{PEACE, Run, TICK};
+use crate::setup::Workload;
 use crate::workload::{Source, keys};
 use node::{CATALOG_GROUP, Catalog, Node};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use stdx::NodeId;
 
 impl Run<'_> {
@@ -28,9 +29,9 @@ impl Run<'_> {
         self.world.ids().filter(there).collect()
     }
 
-    /// Whether no client waits for anything.
+    /// Whether all is answered that was asked on a connection that is still there.
     fn quiet(&self) -> bool {
-        self.clients.iter().all(|client| !client.waits())
+        self.clients.iter().all(|client| !client.waits()) && self.deserted.is_empty()
     }
 
     /// A node that lives and is taken for dead, or the other way round.
@@ -62,19 +63,22 @@ impl Run<'_> {
                 return Some(text);
             }
             for (partition, it) in catalog.into_iter().flat_map(Catalog::moves) {
-                let (name, here) = (&partition.name, core.group(partition.group));
                 if it.is_underway() {
-                    return Some(format!("keyspace {name} is still on its way: {it}"));
+                    return Some(format!("keyspace {} is still on its way: {it}", partition.name));
                 }
-                if here.map(|group| group.info.replica) != partition.replica_on(id) {
-                    return Some(format!("node {id} has not followed keyspace {name}: {it}"));
+            }
+            let all = catalog.into_iter().flat_map(Catalog::partitions);
+            for (_, partition) in all.filter(|(keyspace, _)| keyspace.active) {
+                let here = core.group(partition.group).map(|group| group.info.replica);
+                if here != partition.replica_on(id) {
+                    return Some(format!("node {id} has not followed keyspace {}", partition.name));
                 }
             }
         }
         None
     }
 
-    /// Every key is read through every node, and every node takes a write. A node that leaves meanwhile takes its last
+    /// Every key is read through every node, and written, and read again. A node that leaves meanwhile takes its last
     /// reads along, which alone may have told of other writes: then the others are asked once more.
     pub(crate) fn probe(&mut self) -> Result<(), Verdict> {
         let mut round = 0;
@@ -90,7 +94,7 @@ impl Run<'_> {
 
     fn probe_through(&mut self, nodes: &[NodeId], round: u64) -> Result<(), Verdict> {
         let workload = self.setup.workload;
-        let several = workload == crate::setup::Workload::Keyspaces;
+        let several = workload == Workload::Keyspaces;
         let first = self.clients.len();
         for id in nodes.iter().copied() {
             for db in 0..=u64::from(several) {
@@ -98,14 +102,17 @@ impl Run<'_> {
                 let client = self.client(number);
                 let prng = self.clients[client].prng.fork(1);
                 let mut source = Source { workload, prng, client: number, next: 0, padding: 0 };
+                // Each is read before it is written, or the probe would hide what was lost.
                 let mut agenda = Vec::new();
-                for (i, name) in keys(workload, db).iter().enumerate() {
-                    agenda.push(source.last_read(name.as_bytes()));
-                    if i == 0 {
-                        agenda.push(source.last_write(name.as_bytes()));
-                    }
+                for name in keys(workload, db).iter().map(|name| name.as_bytes()) {
+                    agenda.extend([source.last_read(name), source.last_write(name)]);
+                    agenda.push(source.last_read(name));
                 }
-                self.clients[client].probe = Some(Probe { home: id, db, source, agenda });
+                if id == nodes[0] {
+                    agenda.extend(self.other_keys().iter().map(|name| source.last_read(name)));
+                }
+                let probe = Probe { home: id, db, source, agenda, refused: false };
+                self.clients[client].probe = Some(probe);
                 self.probe_in(client, TICK);
             }
         }
@@ -117,6 +124,14 @@ impl Run<'_> {
             }
         }
         Err(Verdict::Stuck(self.unanswered(first).unwrap_or_default()))
+    }
+
+    /// The keys that were written in bulk. One node reads them; that all hold the same, the onlooker sees.
+    fn other_keys(&self) -> BTreeSet<&[u8]> {
+        let is_bulk = self.setup.workload == Workload::Bulk;
+        let asked = self.asked.iter().filter(|_| is_bulk);
+        let commands = asked.flat_map(|number| &self.plan.requests[*number].commands);
+        commands.filter(|command| command.is(0, "SET")).map(|command| command.get(1)).collect()
     }
 
     /// A probe, from the `first` on, that still has something to ask.

@@ -50,7 +50,7 @@ const FAULTS: Duration = Duration::from_millis(400);
 impl Plan {
     /// What the seed stands for.
     pub fn of(seed: u64, options: &Options) -> Plan {
-        let draw = Draw::of(seed, options);
+        let draw = crate::bulk::enlarge(Draw::of(seed, options), &mut Prng::new(seed).fork(121));
         let prng = Prng::new(seed).fork(101);
         let faults = faults(&draw, &prng);
         let mut requests = requests(&draw, &prng);

@@ -1,7 +1,7 @@
 //! One plan: a cluster, its clients, its faults; then peace, and questions.
 
 use crate::boot::NodeBoot;
-use crate::client::Client;
+use crate::client::{Client, Link};
 use crate::engines::Engines;
 use crate::judge::{Finding, Seen};
 use crate::plan::Plan;
@@ -71,6 +71,8 @@ pub(crate) struct Run<'a> {
     pub(crate) setup: Setup,
     pub(crate) world: World<NodeBoot>,
     pub(crate) clients: Vec<Client>,
+    /// Connections that their clients have left without closing them: a node owes its answers all the same.
+    pub(crate) deserted: Vec<Link>,
     pub(crate) seen: Seen,
     pub(crate) watch: Watch,
     pub(crate) counters: Counters,
@@ -192,6 +194,7 @@ impl<'a> Run<'a> {
         let mut run = Run {
             plan,
             clients: Vec::new(),
+            deserted: Vec::new(),
             seen: Seen::default(),
             watch: Watch::new(setup.witness),
             counters: Counters::default(),
@@ -268,6 +271,7 @@ impl<'a> Run<'a> {
             }
             Event::Down { node, why } => {
                 self.engines.gone(node);
+                self.deserted.retain(|link| link.node != node);
                 if let Why::BootFailed(reason) = why {
                     self.no_start(node, &reason)?;
                 }

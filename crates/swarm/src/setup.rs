@@ -1,6 +1,7 @@
 //! The configuration of a run: drawn from the seed, the faults as well as the cluster and its clients.
 
 use crate::joins::members;
+use crate::mix::{mixed, nemesis};
 use crate::pace::Pace;
 use crate::schedule::power;
 use node::{Address, Config, TablesConfig};
@@ -89,6 +90,8 @@ pub enum Workload {
     Keyspaces,
     /// Fields of hashes, members of sets and sorted sets, elements of lists. Not drawn: the caller wants it.
     Collections,
+    /// Thousands of keys, long pipelines and values, long lives. Not drawn either.
+    Bulk,
 }
 
 impl Workload {
@@ -107,10 +110,15 @@ impl Workload {
     fn weight(self) -> u64 {
         match self {
             Workload::Registers | Workload::Expiry | Workload::Collections => 2,
-            Workload::Transactions | Workload::Keyspaces => 2,
+            Workload::Transactions | Workload::Keyspaces | Workload::Bulk => 2,
             Workload::Counters => 3,
             Workload::Append => 6,
         }
+    }
+
+    /// Whether keys expire: then clocks must not jump, or nobody could say when.
+    pub(crate) fn expires(self) -> bool {
+        matches!(self, Workload::Expiry | Workload::Bulk)
     }
 }
 
@@ -217,7 +225,7 @@ pub(crate) struct Draw {
     pub(crate) cuts: bool,
 }
 
-const fn ms(millis: u64) -> Duration {
+pub(crate) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
@@ -245,7 +253,7 @@ impl Draw {
         let mut world = world(profile, workload, options.planted, prng);
         let moves = crate::moves::drawn(seed, options, (profile, &mut world.nodes));
         let founders = crate::joins::founders(seed, options, (moves, world.nodes));
-        if profile == Profile::Clocks && workload != Workload::Expiry && mix.chance(1, 2) {
+        if profile == Profile::Clocks && !workload.expires() && mix.chance(1, 2) {
             let (poll, error) = (ms(mix.range(50, 1_000)), ms(mix.range(1, 100)));
             world.clock.ntp = Some(Ntp { poll, error });
         }
@@ -342,7 +350,7 @@ fn world(profile: Profile, workload: Workload, planted: Planted, prng: &mut Prng
         config.turn = Spread { min: Duration::from_micros(500), ..Spread::micros(0, 5_000, 9_000) };
         config.net.delay = Spread::micros(10, 100, 1_000);
     }
-    if workload == Workload::Expiry {
+    if workload.expires() {
         // A small error makes a small one show.
         let none = profile != Profile::Calm && prng.chance(3, 4);
         config.clock.skew = if none { Duration::ZERO } else { ms(prng.range(20, 120)) };
@@ -389,108 +397,4 @@ fn node_config(profile: Profile, nodes: u64, planted: Planted, prng: &mut Prng) 
         started: WallClock(0),
         planted,
     }
-}
-
-fn nemesis(profile: Profile, workload: Workload, prng: &mut Prng) -> Option<NemesisConfig> {
-    let none = NemesisConfig {
-        gap: (ms(20), ms(prng.range(150, 1_000))),
-        lasts: (ms(20), ms(prng.range(150, 1_500))),
-        ..NemesisConfig::none()
-    };
-    let quiet_clock = workload == Workload::Expiry;
-    match profile {
-        Profile::Calm | Profile::Rough | Profile::Restored | Profile::Upgrades => None,
-        Profile::Crashes => {
-            Some(NemesisConfig { crash: 6, crash_all: 2, pause: 3, slow_disk: 2, ..none })
-        }
-        Profile::Partitions => Some(NemesisConfig {
-            isolate: 4,
-            halves: 2,
-            one_way: 3,
-            bridge: 1,
-            clog: 2,
-            loss: 2,
-            delay: 1,
-            ..none
-        }),
-        Profile::Power => Some(NemesisConfig { crash: 4, slow_disk: 2, ..none }),
-        Profile::Clocks => {
-            let clock_jump = if quiet_clock { 0 } else { 4 };
-            // Pauses too short for an election are the ones after which a leader acts on.
-            let short = prng.chance(3, 4);
-            let (gap, lasts) =
-                if short { ((ms(20), ms(150)), (ms(20), ms(250))) } else { (none.gap, none.lasts) };
-            Some(NemesisConfig { gap, lasts, pause: 6, clog: 1, slow_disk: 1, clock_jump, ..none })
-        }
-        Profile::Churn => Some(NemesisConfig {
-            gap: (ms(5), ms(120)),
-            lasts: (ms(60), ms(prng.range(200, 600))),
-            crash: 4,
-            crash_all: 2,
-            pause: 6,
-            isolate: 6,
-            halves: 1,
-            one_way: 3,
-            clog: 5,
-            loss: 4,
-            slow_disk: 1,
-            ..none
-        }),
-        Profile::Damaged => Some(NemesisConfig { crash: 4, pause: 3, ..none }),
-        Profile::Leases => Some(NemesisConfig {
-            gap: (ms(5), ms(100)),
-            lasts: (ms(40), ms(prng.range(100, 300))),
-            crash: 2,
-            pause: 4,
-            isolate: 4,
-            one_way: 5,
-            bridge: 3,
-            clog: 5,
-            loss: 1,
-            ..none
-        }),
-        Profile::Disks => {
-            let disks = NemesisConfig { slow_disk: 2, fail_sync: 3, full_disk: 3, ..none };
-            Some(NemesisConfig { crash: 3, crash_all: 1, ..disks })
-        }
-        Profile::Mixed => {
-            let all =
-                NemesisConfig { gap: none.gap, lasts: none.lasts, ..NemesisConfig::default() };
-            Some(if quiet_clock { NemesisConfig { clock_jump: 0, ..all } } else { all })
-        }
-    }
-}
-
-/// Failures that some profiles have in some seeds; and the mix of `Mixed`.
-fn mixed(profile: Profile, mut faults: NemesisConfig, mix: &mut Prng) -> NemesisConfig {
-    match profile {
-        Profile::Crashes if mix.chance(1, 2) => {
-            faults.slow_node = 2;
-            faults.crash_stop = u64::from(mix.chance(1, 2));
-        }
-        Profile::Partitions => {
-            if mix.chance(1, 2) {
-                (faults.send_omission, faults.receive_omission, faults.slow_link) = (2, 2, 2);
-            }
-            // Whoever leads is gone, or does not know yet that it does not.
-            if mix.chance(2, 3) {
-                (faults.crash, faults.pause) = (1, 3);
-            }
-        }
-        Profile::Mixed => {
-            for weight in faults.weights() {
-                if mix.chance(1, 3) {
-                    *weight = 0;
-                }
-            }
-            // One at most: with two nodes gone, a keyspace of three may have lost its majority.
-            match mix.below(6) {
-                0 => faults.crash_stop = 1,
-                1 => faults.fail_stop = 1,
-                _ => {}
-            }
-        }
-        _ => {}
-    }
-    faults
 }

@@ -56,6 +56,9 @@ impl Source {
             let watch = vec![args(&[b"WATCH", name]), args(&[b"GET", name])];
             return vec![watch, self.transaction(db, watched)];
         }
+        if let Some(large) = (self.workload == Workload::Bulk).then(|| self.bulk()).flatten() {
+            return vec![large];
+        }
         let count = if self.prng.chance(1, 4) { self.prng.range(2, 4) } else { 1 };
         vec![(0..count).map(|_| self.command(db)).collect()]
     }
@@ -67,7 +70,7 @@ impl Source {
     fn command(&mut self, db: u64) -> Args {
         let name = self.key(db).as_bytes();
         match self.workload {
-            Workload::Registers | Workload::Keyspaces => self.register(name),
+            Workload::Registers | Workload::Keyspaces | Workload::Bulk => self.register(name),
             Workload::Counters => self.counter(name),
             Workload::Append => self.append(name),
             Workload::Expiry => self.expiry(name),

@@ -108,8 +108,9 @@ impl<O: Object> Search<O> {
     }
 
     /// Whether an equal item that returns earlier may be placed in its stead: then no order is lost without it.
+    /// Unless another of its process must follow it, and may have to come between the two.
     fn has_better(&mut self, item: u32, horizon: u64) -> bool {
-        if self.precedence != Precedence::RealTime {
+        if self.precedence != Precedence::RealTime || self.is_followed[item as usize] {
             return false;
         }
         let returned = |item: u32| (self.spans[item as usize].returned, item);

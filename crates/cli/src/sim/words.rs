@@ -71,7 +71,7 @@ impl Named for Profile {
 
 impl Named for Workload {
     fn all() -> Vec<Workload> {
-        Workload::ALL.into()
+        Workload::ALL.into_iter().chain([Workload::Collections, Workload::Bulk]).collect()
     }
 }
 

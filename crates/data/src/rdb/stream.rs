@@ -11,7 +11,7 @@ use super::read::{Items, Source};
 use super::write::{length, string};
 use crate::number::integer;
 use crate::value::stream::{Head, Id, Pending, Progress};
-use crate::value::{Kind, Stream, Value};
+use crate::value::{Kind, LONGEST_NAME, Stream, Value};
 use alloc::collections::BTreeMap;
 
 /// So many entries make a node, as in Redis.
@@ -162,7 +162,7 @@ impl Source<'_> {
             true => Some(self.length()? as u64).filter(|read| *read != UNKNOWN),
             false => stream.count_upto(last),
         };
-        stream.group(&name).is_none().then_some(())?;
+        (name.len() <= LONGEST_NAME && stream.group(&name).is_none()).then_some(())?;
         stream.set_group(&name, Progress { last, read });
         let mut pending = BTreeMap::new();
         for _ in 0..self.length()? {
@@ -172,6 +172,7 @@ impl Source<'_> {
         }
         for _ in 0..self.length()? {
             let consumer = self.string()?.into_owned();
+            (consumer.len() <= LONGEST_NAME).then_some(())?;
             self.claim(name.len())?;
             (!stream.has_consumer(&name, &consumer)).then_some(())?;
             stream.see(&name, &consumer, self.time()?);

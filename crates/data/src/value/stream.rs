@@ -12,6 +12,7 @@
 mod group;
 mod record;
 
+pub(crate) use group::LONGEST_NAME;
 pub use record::{Head, Id, Pending, Progress};
 
 use super::run::{self, Element};

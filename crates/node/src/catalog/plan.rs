@@ -67,21 +67,26 @@ impl Catalog {
         self.vacating(&loads, able).or_else(|| self.register.is_balancing().then(balancing)?)
     }
 
-    /// All that would be moved after what is on its way, if nothing else happened, in order.
-    pub fn planned(&self, able: Able<'_>) -> Vec<Planned> {
+    /// What would be moved after what is on its way, if nothing else happened, in order; and whether that is all. Each
+    /// move takes a look at all partitions, and nobody is served meanwhile: of many, only the first are planned.
+    pub fn planned(&self, able: Able<'_>) -> (Vec<Planned>, bool) {
+        const LOOKS: usize = 1 << 16;
+        let most = (LOOKS / self.groups.len().max(1)).min(self.groups.len() * self.register.len());
         let (mut then, mut all) = (self.clone(), Vec::new());
         for (partition, it) in self.moves() {
             then.end_move(&partition.name, it.epoch, it.stage == Stage::Recalled);
         }
-        let most = self.groups.len() * self.register.len();
-        while let Some(next) = then.next_move(able).filter(|_| all.len() < most) {
+        while let Some(next) = then.next_move(able) {
+            if all.len() == most {
+                return (all, false);
+            }
             then.announce_move(&next.name, &next.to);
             let begun = then.moves().find(|(_, it)| it.is_underway()).map(|(_, it)| it.epoch);
             let Some(epoch) = begun else { break };
             then.end_move(&next.name, epoch, false);
             all.push(next);
         }
-        all
+        (all, true)
     }
 
     /// Why a node cannot do without: a keyspace that would have nowhere to go.

@@ -31,7 +31,12 @@ pub fn check_zone(name: &str) -> Result<(), ContractError> {
     Err(ContractError { code: Code::Syntax, clause: Clause::Zone, message, nearest: None })
 }
 
+/// Whether SELECT of a number means this keyspace.
+pub(crate) fn is_numbered(name: &str) -> bool {
+    let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
+    is_name(name) && name.strip_prefix("db").is_some_and(is_number)
+}
+
 fn reserved(name: &str) -> bool {
-    let numbered = |digits: &str| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
-    matches!(name, "default" | "catalog") || name.strip_prefix("db").is_some_and(numbered)
+    matches!(name, "default" | "catalog") || is_numbered(name)
 }

@@ -74,12 +74,11 @@ const ALIASES: [(&str, &str); 6] = [
 ];
 
 /// Settings that are the same on every node and for good.
-const FIXED: [(&str, &str); 12] = [
+const FIXED: [(&str, &str); 11] = [
     ("appendfsync", "always"),
     ("appendonly", "yes"),
     ("bind", ""),
     ("databases", "16"),
-    ("maxclients", "10000"),
     ("maxmemory-policy", "noeviction"),
     ("min-replicas-to-write", "0"),
     ("replica-read-only", "yes"),
@@ -171,6 +170,7 @@ impl Node {
             .chain(FIXED.into_iter().map(|(name, value)| (name, value.to_string())))
             .chain([
                 (NOTIFY, self.gateway.notified.to_string()),
+                ("maxclients", self.config.clients.most.unwrap_or(10_000).to_string()),
                 ("maxmemory", self.config.tables.memory.to_string()),
                 ("proto-max-bulk-len", self.config.max_value.to_string()),
             ])

@@ -291,6 +291,9 @@ impl Node {
             sent |= op.sent;
             group = op.group;
         }
+        if self.config.planted.is(Mutant::ExpireSilently) {
+            return;
+        }
         if matches!(busy.what, What::Refresh) && busy.commands.iter().all(shows) {
             // Nobody can say what is new. Who looks for the cause needs what this node knows, now more than ever.
             let conn = self.conn(id);

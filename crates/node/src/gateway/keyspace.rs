@@ -185,10 +185,13 @@ impl Node {
         self.send_parts(now, id, true, parts, out);
     }
 
-    /// A name and a contract's clauses, from argument `at` on, that this cluster can serve.
+    /// A name and a contract's clauses, from argument `at` on, that this cluster can serve. A backup may bring a
+    /// `db<number>`.
     pub(crate) fn declarable(&self, args: &Args, at: usize) -> Result<(String, Contract), Reply> {
         let name = text(args.get(at));
-        contract::check_name(&name).map_err(|e| Reply::err(format!("ERR {e}")))?;
+        if !(args.is(1, "restore") && contract::is_numbered(&name)) {
+            contract::check_name(&name).map_err(|e| Reply::err(format!("ERR {e}")))?;
+        }
         let words: Vec<&[u8]> = args.iter().skip(at + 1).collect();
         let members = self.holders();
         let contract = contract::parse(&words, members)

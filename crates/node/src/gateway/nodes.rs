@@ -111,8 +111,9 @@ impl Node {
                 return Err(Reply::err(format!("ERR {why}")));
             }
             let up = |node| node == self.identity.node || self.answers(now, node);
-            let all = then.planned(&up);
-            let rows = all.iter().map(|planned| self.planned_row(planned)).collect();
+            let (first, is_all) = then.planned(&up);
+            let more = (!is_all).then(|| Reply::simple("and more"));
+            let rows = first.iter().map(|planned| self.planned_row(planned)).chain(more).collect();
             self.conn(id).reply(&Reply::Array(rows));
             return Ok(());
         }

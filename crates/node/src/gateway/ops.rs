@@ -235,10 +235,14 @@ impl Node {
             if self.config.planted.is(Mutant::RetryAstray) {
                 self.go_astray(number);
             }
-            if let Some(op) = self.gateway.ops.get(&number).filter(|op| op.tried.is_some())
-                && !self.follows(op.group)
-            {
-                self.hints.remove(&op.group); // Silence: try another member.
+            if let Some(op) = self.gateway.ops.get(&number).filter(|op| op.tried.is_some()) {
+                // One that may wait is answered from the state, by a leader that sleeps on.
+                let (id, wakes) = (op.group, !matches!(op.operation, Operation::Wait { .. }));
+                if !self.follows(id) {
+                    self.hints.remove(&id); // Silence: try another member.
+                } else if wakes && self.groups.get(&id).is_some_and(|it| it.raft.is_quiet()) {
+                    self.drive(now, id, protocol::Input::Request(raft::Request::Unanswered), out);
+                }
             }
             self.submit(now, number, out);
         }

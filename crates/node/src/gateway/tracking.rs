@@ -316,7 +316,8 @@ impl Node {
         let lost = |of: GroupId| group.is_none_or(|group| group == of);
         let tracked = &mut self.gateway.tracked;
         tracked.authors.retain(|(of, _), _| !lost(*of));
-        let readers = tracked.readers.iter().filter(|((of, _), _)| lost(*of));
+        let readers = tracked.readers.range((group.unwrap_or(0), Bytes::default())..);
+        let readers = readers.take_while(|((of, _), _)| lost(*of));
         let readers = readers.flat_map(|(_, readers)| readers);
         let all: BTreeSet<ConnId> =
             readers.chain(tracked.prefixes.values().flatten()).copied().collect();

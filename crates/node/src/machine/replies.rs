@@ -13,7 +13,7 @@ const LONGEST_REPLY: usize = 32 << 20;
 /// gateway sends the rest again, so that no answer outgrows a frame between nodes or a client's buffer.
 pub(super) struct Replies {
     pub(super) list: Vec<Reply>,
-    bytes: usize,
+    pub(super) bytes: usize,
     longest: usize,
 }
 
@@ -78,5 +78,15 @@ pub(super) fn memorable(outcome: &Outcome) -> Outcome {
             Outcome::Forgotten
         }
         outcome => outcome.clone(),
+    }
+}
+
+/// About how many bytes a clone of a reply of streams takes: it shares its strings, but not the lists of them.
+pub(super) fn unshared(reply: &Reply) -> usize {
+    const EACH: usize = 32;
+    EACH + match reply {
+        Reply::Array(items) => items.iter().map(unshared).sum(),
+        Reply::Named(pairs) => pairs.iter().map(|(_, item)| EACH + unshared(item)).sum(),
+        _ => 0,
     }
 }

@@ -9,6 +9,7 @@
 //!
 //! Invariant: nobody waits for a key that offers what they wait for.
 
+use super::replies::unshared;
 use super::{CLOSED, Keys, Machine, Replies, State};
 use crate::group::Asker;
 use crate::proposal::{Operation, Outcome, Session};
@@ -20,6 +21,8 @@ use wire::{Reader, Wire, WireError, wire_struct};
 
 /// The commands that wait in one group have no more bytes than this: they are in the first chunk of its snapshots.
 const MOST_BYTES: usize = 8 << 20;
+/// One entry makes replies of no more bytes than this for those who wait: on every replica, and at each start.
+const MOST_SHOWN: usize = 128 << 20;
 
 impl From<&Session> for Asker {
     fn from(session: &Session) -> Asker {
@@ -56,6 +59,8 @@ pub(crate) struct Waiters {
     bytes: usize,
     /// What ended in the entry being applied, for the gateways.
     news: Vec<(Asker, Outcome)>,
+    /// The index of that entry, and the bytes of the replies that it has made.
+    shown: (u64, usize),
 }
 
 impl Wire for Waiters {
@@ -276,7 +281,7 @@ impl Keys {
         let one = self.db.planted().is(Mutant::EntryWakesOne);
         while let Some(key) = ready.pop_front() {
             self.turn_out(cx, &key);
-            let mut after = 0;
+            let (mut after, mut last) = (0, None);
             while self.db.entry(&key).is_some()
                 && let Some(place) = self.waiters.next(&key, after)
             {
@@ -286,9 +291,8 @@ impl Keys {
                     continue; // It waits for another type.
                 }
                 let args = data::only(args, &key);
-                let mut replies = Replies::new(1, &self.db);
-                replies.push(data::execute(&mut self.db, cx, &args));
-                self.waiters.end(place, Outcome::Done(replies.list));
+                let replies = self.wake(cx, &args, &mut last);
+                self.waiters.end(place, Outcome::Done(replies));
                 if one && args.is(0, "xread") {
                     break;
                 }
@@ -296,6 +300,34 @@ impl Keys {
                 ready.extend(data::command_keys(&args).filter(|to| **to != *key).map(Bytes::from));
             }
         }
+    }
+
+    /// Executes the command of one who has waited. One that reads what the `last` reader has shares its bytes.
+    fn wake(
+        &mut self,
+        cx: Context,
+        args: &Args,
+        last: &mut Option<(Args, Vec<Reply>)>,
+    ) -> Vec<Reply> {
+        let (index, shown) = self.waiters.shown;
+        let shown = if index == cx.index { shown } else { 0 };
+        if shown > MOST_SHOWN {
+            return vec![Reply::err(
+                "TRYAGAIN there is something new, but too many have waited for it",
+            )];
+        }
+        let (replies, bytes) = match last.as_ref().filter(|(read, _)| read == args) {
+            Some((_, replies)) => (replies.clone(), 0),
+            None => {
+                let mut replies = Replies::new(1, &self.db);
+                replies.push(data::execute(&mut self.db, cx, args));
+                *last = args.is(0, "xread").then(|| (args.clone(), replies.list.clone()));
+                (replies.list, replies.bytes)
+            }
+        };
+        self.waiters.shown =
+            (cx.index, shown + bytes + replies.iter().map(unshared).sum::<usize>());
+        replies
     }
 
     /// Tells the consumers of groups that wait for a stream that is gone, or whose group is.

@@ -19,6 +19,7 @@ impl Node {
             Node::event(out, Event::ReplicaDeleted { keyspace });
         }
         if !gone.is_empty() {
+            self.quorums.forget(&gone);
             self.write_base(out);
             self.release_log(out);
         }

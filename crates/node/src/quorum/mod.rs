@@ -155,15 +155,19 @@ impl Quorums {
         }
     }
 
-    /// A replica is no more; nor is what it was asked.
+    /// A replica is no more.
     fn remove(&mut self, id: GroupId) -> Option<Box<Member>> {
         let member = self.members.remove(&id)?;
         member.pinned.iter().for_each(|at| _ = self.pins.remove(&(*at, id)));
         self.weight -= member.weight;
         self.unlisted.remove(&member.info.keyspace.name);
-        self.running.retain(|_, running| running.group() != id);
-        self.asked.retain(|_, part| self.running.contains_key(&part.number()));
         Some(member)
+    }
+
+    /// Nor is what these were asked; they are in order.
+    fn forget(&mut self, gone: &[GroupId]) {
+        self.running.retain(|_, running| gone.binary_search(&running.group()).is_err());
+        self.asked.retain(|_, part| self.running.contains_key(&part.number()));
     }
 
     /// So much was logged before `at`.

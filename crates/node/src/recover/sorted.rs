@@ -15,13 +15,41 @@ use core::ops::Range;
 use stdx::Position;
 use storage::TableId;
 
-/// Whether a record belongs to the outline of a log, as its first one does in any case.
-pub(crate) fn outlines(record: &Record) -> bool {
-    match record {
-        Record::Raft { record, .. } => matches!(record, raft::Record::Mark { .. }),
-        Record::Chunk { seq, .. } => *seq == 0,
-        Record::Quorum { .. } | Record::Register { .. } => false,
-        _ => true,
+/// What says which replicas and snapshots there are; and the first record in any case.
+#[derive(Debug, Default)]
+pub(crate) struct Outline {
+    pub(crate) records: Vec<(Position, Record)>,
+    /// Where the newest `Base` and the newest `Moves` stand in it.
+    base: Option<usize>,
+    moves: Option<usize>,
+}
+
+impl Outline {
+    /// Takes the next record of the log. Each move of a replica has written all the others once more: of such lists
+    /// only the newest is kept.
+    pub(crate) fn take(&mut self, at: Position, record: Record) {
+        let (here, is_first) = (self.records.len(), self.records.is_empty());
+        let before = match &record {
+            Record::Base { .. } => self.base.replace(here),
+            Record::Moves(_) => self.moves.replace(here),
+            Record::Raft { record: raft::Record::Mark { .. }, .. }
+            | Record::Chunk { seq: 0, .. } => None,
+            Record::Raft { .. }
+            | Record::Chunk { .. }
+            | Record::Quorum { .. }
+            | Record::Register { .. }
+                if !is_first =>
+            {
+                return;
+            }
+            _ => None,
+        };
+        match before.map(|before| &mut self.records[before].1) {
+            Some(Record::Base { replicas, .. }) => *replicas = Vec::new(),
+            Some(Record::Moves(moves)) => *moves = Moves::default(),
+            _ => {}
+        }
+        self.records.push((at, record));
     }
 }
 
@@ -228,11 +256,33 @@ impl Found {
         self.records.push((at, record));
     }
 
+    /// Where its log ends so far.
+    fn reaches(&self) -> u64 {
+        let mut marked = 0;
+        for (_, record) in self.records.iter().rev() {
+            match record {
+                raft::Record::Entries { entries } => {
+                    return entries.last().map_or(0, |it| it.index).max(marked);
+                }
+                raft::Record::Mark { mark, keeps_suffix, .. } => {
+                    marked = marked.max(mark.index);
+                    if !keeps_suffix {
+                        break;
+                    }
+                }
+                raft::Record::Hard { .. } => {}
+            }
+        }
+        marked
+    }
+
     fn chunk(&mut self, config: &Config, at: Position, (index, seq): (u64, u64), bytes: &[u8]) {
         if at < self.since || at < self.begun && !self.marked.contains(&at) {
             return;
         }
-        if seq == 0 {
+        if seq == 0 && !self.marked.contains(&at) && self.reaches() >= index {
+            self.staging = None; // One of our own that was not finished: a table on disk would be filled twice.
+        } else if seq == 0 {
             // Positions name tables, since none is given twice; those made later count from another number.
             let db = empty_db(config, &self.info, at.0);
             let place = (self.info.group, index);

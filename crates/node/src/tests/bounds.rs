@@ -165,7 +165,9 @@ fn reads_that_nobody_waits_for_any_more_do_not_pile_up() {
 /// An entry may turn out to be damaged. Its replica is gone then, and quiet followers would never miss it.
 #[test]
 fn a_leader_does_not_go_quiet_before_it_has_applied_all() {
-    let mut trio = Trio::with(256 << 10, |n| on_disk(tight(n)));
+    // Or it would hand over, for its engine hangs.
+    let planted = stdx::Planted::one(stdx::Mutant::IgnoreSlowness);
+    let mut trio = Trio::with(256 << 10, |n| on_disk(Config { planted, ..tight(n) }));
     trio.turns(2_000);
     let (leader, value) = (trio.leader(DEFAULT_GROUP), "v".repeat(20_000));
     let never = Answer::Written { table: TableId { group: 99, serial: 0 }, batch: 0 };

@@ -151,3 +151,69 @@ fn the_catalog_takes_only_so_much() {
     assert_eq!(load(&mut trio, 0, 3), "$2 l0");
     assert_eq!(trio.run(0, 1, &["ACL SETUSER u off"]), "+OK");
 }
+
+/// It is kept with each pending entry.
+#[test]
+fn the_name_of_a_consumer_is_short() {
+    let (mut trio, name) = (Trio::with(1 << 20, plain), "n".repeat(513));
+    trio.run(0, 1, &["XADD s 1-1 f v", "XGROUP CREATE s g 0"]);
+    for line in [
+        format!("XGROUP CREATE s {name} 0"),
+        format!("XGROUP CREATECONSUMER s g {name}"),
+        format!("XREADGROUP GROUP g {name} STREAMS s >"),
+        format!("XCLAIM s g {name} 0 1-1 FORCE"),
+        format!("XAUTOCLAIM s g {name} 0 0"),
+    ] {
+        assert!(trio.run(0, 1, &[&line]).ends_with("512 bytes at most"), "{line:.30}");
+    }
+    assert_eq!(trio.run(0, 1, &[&format!("XGROUP CREATECONSUMER s g {}", &name[1..])]), ":1");
+}
+
+#[test]
+fn a_long_key_is_not_written_once_for_each_element() {
+    let mut trio = Trio::with(1 << 20, |n| Config { snapshot_bytes: 4096, ..plain(n) });
+    let push = format!("RPUSH {}{}", "k".repeat(8_000), " element".repeat(3_000));
+    trio.run(0, 1, &[&push]);
+    (0..8).for_each(|_| _ = trio.run(0, 1, &[&format!("SET a {}", "v".repeat(8_000))]));
+    trio.turns(4_000);
+    let sizes = trio.events.iter().filter_map(|(_, event)| match event {
+        crate::Event::Snapshot { bytes, .. } => Some(*bytes),
+        _ => None,
+    });
+    let most = sizes.max().expect("a snapshot");
+    assert!((30_000..100_000).contains(&most), "{most} bytes");
+}
+
+/// How many of 140 who wait are shown a new entry of these fields, if each asks for so many entries.
+fn shown_to(fields: &str, count: fn(u64) -> u64) -> usize {
+    let mut trio = Trio::with(4 << 20, plain);
+    trio.run(0, 1, &["SET a 1"]);
+    let leader = trio.led_by().expect("one leads");
+    for conn in 3..143 {
+        trio.ask(leader, crate::Request::Open { conn: ConnId(conn), address: String::new() });
+        trio.commands(leader, conn, &[&format!("XREAD COUNT {} BLOCK 0 STREAMS s $", count(conn))]);
+    }
+    trio.turns(200);
+    trio.run(leader, 1, &[&format!("XADD s 1-1{fields}")]);
+    trio.turns(10);
+    let heard = |what: &str| trio.replies.iter().filter(|it| it.2.starts_with(what)).count();
+    assert_eq!(heard("*1") + heard("-TRYAGAIN"), 140);
+    heard("*1")
+}
+
+#[test]
+fn an_entry_is_copied_for_only_so_many_who_wait() {
+    let long = format!(" f {}", "v".repeat(1 << 20));
+    assert_eq!(shown_to(&long, |_| 1), 140, "they share it");
+    assert_eq!(shown_to(&long, |conn| conn), 128);
+    assert_eq!(shown_to(&" f v".repeat(1 << 14), |_| 1), 128, "but not the list of its fields");
+}
+
+#[test]
+fn who_waits_for_one_stream_twice_hears_of_either() {
+    let mut trio = Trio::with(1 << 20, plain);
+    trio.commands(0, 2, &["XREAD BLOCK 0 STREAMS s s 99-0 0-0"]);
+    trio.turns(2_000);
+    trio.run(0, 1, &["XADD s 1-1 f v"]);
+    assert!(trio.given(0, 2).contains("1-1"));
+}

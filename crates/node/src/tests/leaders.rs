@@ -25,8 +25,8 @@ pub(super) struct Cluster {
     asked: u64,
     /// If there are any, only nodes of the same side hear each other.
     pub(super) sides: Vec<BTreeSet<NodeId>>,
-    /// A link that carries nothing, in this direction.
-    pub(super) cut: Option<(NodeId, NodeId)>,
+    /// Links that carry nothing, in this direction.
+    pub(super) cut: Vec<(NodeId, NodeId)>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
     /// The newest reply of any node, as it was sent.
@@ -51,7 +51,7 @@ impl Cluster {
             answers: 0,
             asked: 0,
             sides: Vec::new(),
-            cut: None,
+            cut: Vec::new(),
             heard: vec![String::new(); size],
             last: Vec::new(),
             messages: 0,
@@ -91,7 +91,7 @@ impl Cluster {
         for (from, to, packet) in core::mem::take(&mut self.mail) {
             let mut sides = self.sides.iter().filter(|side| side.contains(&from)).peekable();
             let is_apart = sides.peek().is_some() && !sides.any(|side| side.contains(&to));
-            if is_apart || self.cut == Some((from, to)) {
+            if is_apart || self.cut.contains(&(from, to)) {
                 continue;
             }
             if let Some((host, _)) = &mut self.nodes[to.0 as usize - 1] {
@@ -369,4 +369,66 @@ fn who_resigns_hands_over_all_at_once_and_is_missed_by_nobody() {
         cluster.pass(3 * SECOND);
         assert_eq!(cluster.spread()[1], 0, "something was handed back");
     }
+}
+
+impl Cluster {
+    /// How many elections there are in so long a time.
+    fn elections(&mut self, millis: u64) -> u64 {
+        let terms =
+            |it: &Cluster| it.core(0).groups().map(|(_, group)| group.raft.term()).sum::<u64>();
+        let before = terms(self);
+        self.pass(millis);
+        terms(self) - before
+    }
+}
+
+/// Elections in the third minute in which node 5 reaches node 1 only.
+fn beside_an_outsider(bug: Planted) -> u64 {
+    let members: Vec<Member> =
+        (1..=5).map(|n| Member { node: NodeId(n), address: address(n) }).collect();
+    let mut cluster =
+        Cluster::new(5, move |n| Config { members: members.clone(), ..planted(bug)(n) });
+    cluster.run(0, "KEYSPACE CREATE k REPLICATION raft N=5 PARTITIONS 16");
+    cluster.pass(10 * SECOND);
+    cluster.sides = vec![(1..=4).map(NodeId).collect(), [1, 5].map(NodeId).into()];
+    cluster.pass(120 * SECOND);
+    cluster.elections(60 * SECOND)
+}
+
+#[test]
+fn a_node_that_cannot_win_is_seldom_handed_anything() {
+    let (now, before) =
+        (beside_an_outsider(Planted::NONE), beside_an_outsider(Planted::one(Mutant::GiveAgain)));
+    assert!(now <= 4 && before > 20, "{now} elections, {before} with the bug");
+}
+
+/// Its vote for itself takes longer than it waits for votes: it deposes the leader, and does not win.
+#[test]
+fn a_slow_node_is_not_healed_by_having_nothing_to_write() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.run(0, "KEYSPACE CREATE k PARTITIONS 8");
+    cluster.pass(10 * SECOND);
+    cluster.delays[1] = 700;
+    cluster.write_for(15 * SECOND, 1);
+    cluster.pass(5 * SECOND);
+    assert_eq!((cluster.spread()[1], cluster.elections(60 * SECOND)), (0, 0));
+    cluster.delays[1] = 0;
+    cluster.pass(30 * SECOND);
+    assert_eq!(cluster.even(), Ok(()));
+}
+
+#[test]
+fn a_leader_whose_engine_hangs_lets_another_lead() {
+    let mut trio = Trio::with(256 << 10, |n| on_disk(config(n)));
+    for key in 0..60 {
+        trio.run(0, 1, &[&format!("SET k{key} {}", "v".repeat(200))]);
+    }
+    trio.turns(100);
+    let hung = trio.led_by().expect("one leads");
+    // Answers come in order, and this one never does.
+    let table = storage::TableId { group: DEFAULT_GROUP, serial: 0 };
+    trio.engines[hung].1.push_front((u64::MAX, Answer::Written { table, batch: 0 }));
+    trio.commands(hung, 2, &["APPEND k0 x"]);
+    trio.turns(8_000);
+    assert_eq!(trio.run((hung + 1) % 3, 1, &["STRLEN k0"]), ":201");
 }

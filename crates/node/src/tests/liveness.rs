@@ -56,6 +56,74 @@ fn a_death_that_is_never_confirmed_is_seen_by_this_test() {
     assert_eq!(dead(&cluster, 4, 5), Some(vec![]));
 }
 
+fn id(n: usize) -> NodeId {
+    NodeId(n as u64 + 1)
+}
+
+/// What the client of a follower hears whose quiet leader hears no follower, but is heard, and answers other nodes.
+fn beside_a_deaf_leader(planted: Planted) -> String {
+    let mut cluster = cluster(5, Detector::Swim, planted);
+    cluster.run(0, "KEYSPACE CREATE few REPLICATION raft N=3");
+    cluster.pass(10_000);
+    let (group, leader) = cluster.leaders().pop_last().expect("groups are led");
+    let follows = |n: &usize| *n != leader && cluster.core(*n).group(group).is_some();
+    let followers: Vec<usize> = (0..5).filter(follows).collect();
+    assert!(cluster.core(leader).groups[&group].raft.is_quiet());
+    cluster.cut = followers.iter().map(|n| (id(*n), id(leader))).collect();
+    cluster.run(followers[0], "SET few:a 1");
+    String::from_utf8_lossy(&cluster.last).into_owned()
+}
+
+#[test]
+fn a_quiet_leader_that_hears_no_follower_is_replaced() {
+    assert_eq!(beside_a_deaf_leader(Planted::NONE), "+OK\r\n");
+    assert!(beside_a_deaf_leader(Planted::one(Mutant::TrustDeafLeader)).starts_with("-UNKNOWN"));
+}
+
+/// Whether some node takes writes again under a cut that lasts, and goes on doing so under one leader.
+fn serves_despite(cut: &[(NodeId, NodeId)]) -> bool {
+    let mut cluster = cluster(3, Detector::Swim, Planted::NONE);
+    cluster.cut = cut.to_vec();
+    let mut write_for = |seconds: usize| {
+        cluster.heard.fill(String::new());
+        for _ in 0..seconds {
+            (0..3).for_each(|n| cluster.ask(n, "SET a 1"));
+            cluster.pass(1_000);
+        }
+        let served = cluster.heard.iter().any(|heard| heard.matches("+OK").count() >= seconds);
+        (served, cluster.leaders().remove(&crate::DEFAULT_GROUP))
+    };
+    let (_, leader) = write_for(8);
+    write_for(8) == (true, leader)
+}
+
+/// The swarm heals all before it asks for progress. Here links stay cut, in one direction or both: in every way that
+/// leaves two of three nodes their link.
+#[test]
+fn a_majority_is_served_whichever_other_links_stay_cut() {
+    let links =
+        [(0, 1), (1, 0), (0, 2), (2, 0), (1, 2), (2, 1)].map(|(from, to)| (id(from), id(to)));
+    let cuts = (0..64).filter(|cut| [3, 12, 48].iter().any(|pair| cut & pair == 0));
+    for cut in cuts {
+        let cut: Vec<_> =
+            (0..6).filter(|link| cut >> link & 1 == 1).map(|link| links[link]).collect();
+        assert!(serves_despite(&cut), "{cut:?}");
+    }
+    assert!(!serves_despite(&links));
+}
+
+#[test]
+fn groups_rest_without_a_node_that_was_heard_after_it_was_given_up() {
+    let mut cluster = cluster(5, Detector::Swim, Planted::NONE);
+    cluster.cut = (0..4).map(|n| (id(n), id(4))).collect();
+    cluster.pass(15_000);
+    assert_eq!(dead(&cluster, 4, 5), Some(vec![5]));
+    cluster.crash(4);
+    cluster.run(0, "SET a 2");
+    cluster.pass(5_000);
+    assert!((0..4).all(|n| cluster.core(n).groups().all(|(_, group)| group.raft.is_quiet())));
+}
+
 /// Packets that a node of an idle cluster sends in an interval of gossip: all, and those that say who answers.
 fn load(nodes: usize, detector: Detector) -> (f64, f64) {
     const INTERVALS: usize = 60;

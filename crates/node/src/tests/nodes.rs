@@ -279,3 +279,14 @@ fn a_leader_of_the_catalog_goes_by_no_register_that_is_past() {
     // Whom it has thrown out comes back, as a learner first.
     assert!(changes_after_a_start(Planted::one(Mutant::StewardTooSoon)) > 0);
 }
+
+#[test]
+fn a_dry_run_of_many_partitions_shows_its_beginning() {
+    let mut trio = Trio::new();
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE many PARTITIONS 400"]), "+OK");
+    let invitation = trio.ask_to_join(0, newcomer(4, 1_004)).unwrap();
+    trio.start_new(joiner(4, Some(invitation)));
+    trio.turns(500);
+    let said = trio.run(0, 1, &["NODE REBALANCE DRYRUN"]);
+    assert!(said.starts_with("*164 ") && said.ends_with("+and more"), "{said:.80}");
+}

@@ -122,7 +122,7 @@ fn a_quiet_leader_that_loses_its_majority_steps_down() {
 #[test]
 fn no_group_rests_without_a_node_that_only_its_leader_cannot_hear() {
     let mut cluster = resting();
-    cluster.cut = Some((NodeId(3), NodeId(1)));
+    cluster.cut = vec![(NodeId(3), NodeId(1))];
     cluster.pass(10_000);
     write_to_all(&mut cluster, 1);
     let led = |cluster: &Cluster| cluster.leaders().into_values().filter(|n| *n == 0).count();

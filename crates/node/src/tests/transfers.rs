@@ -124,6 +124,9 @@ fn log_for_a_slow_follower(planted: Planted) -> usize {
     assert!(worst <= usual, "a write took {worst} ms, {usual} ms without the slow one");
     assert!(sent < 3_000, "{sent} messages to a follower that answers none");
     assert!(trio.applied(slow) < trio.applied(leader), "it is behind");
+    let to = Some(NodeId(slow as u64 + 1));
+    let told = |it: &(usize, Event)| matches!(it.1, Event::Outrun { node, .. } if node == to);
+    assert_eq!(trio.events.iter().any(told), planted == Planted::NONE, "the operator hears of it");
     trio.unstick();
     trio.turns(5_000);
     assert_eq!(trio.applied(slow), trio.applied(leader));
@@ -220,6 +223,32 @@ fn stays_frozen(planted: Planted) -> bool {
 fn a_view_ends_with_the_last_transfer_to_its_follower() {
     assert!(!stays_frozen(Planted::NONE));
     assert!(stays_frozen(Planted::one(Mutant::KeepEarlierView)));
+}
+
+/// More is written during each snapshot of a table on disk than calls for the next, at a leader that keeps its log for
+/// backups: whether a follower gets one in the meantime.
+fn is_served_between_snapshots(planted: Planted) -> bool {
+    let mut trio = Trio::with(64 << 10, |n| on_disk(Config { planted, ..small(32 << 10)(n) }));
+    trio.sets(0, 1);
+    let leader = trio.led_by().expect("one leads");
+    let lagging = (leader + 1) % 3;
+    trio.run(leader, 2, &["ATOLL BACKUP BEGIN default", "ATOLL BACKUP END"]);
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    for key in 0..150 {
+        trio.run(leader, 1, &[&format!("SET long{key} {}", "v".repeat(300))]);
+    }
+    trio.sets(leader, 600);
+    trio.cut = None;
+    (0..200).any(|_| {
+        trio.sets(leader, 10);
+        trio.received(lagging)
+    })
+}
+
+#[test]
+fn snapshots_of_a_busy_table_leave_room_for_a_follower() {
+    assert!(is_served_between_snapshots(Planted::NONE));
+    assert!(!is_served_between_snapshots(Planted::one(Mutant::HogView)));
 }
 
 /// A leader that has just started applies a long log, a part in each turn; what is committed leaves memory sooner.

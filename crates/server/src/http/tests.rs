@@ -65,3 +65,14 @@ fn metrics_have_base_units_and_totals() {
         assert!(text.lines().any(|l| l == line), "{line} is missing from\n{text}");
     }
 }
+
+#[test]
+fn top_names_keys_only_where_any_client_may_see_them() {
+    let hot = vec![(Bytes::from(&b"secret"[..]), 90)];
+    let traffic =
+        vec![Traffic { hot, advice: Some("split at secret".into()), ..Traffic::default() }];
+    let status = |is_public| Status { traffic: traffic.clone(), is_public, ..Status::default() };
+    assert!(top(&status(true), false).contains("secret"));
+    assert!(!top(&status(false), false).contains("secret"));
+    assert!(!top(&status(true), true).contains("secret"));
+}

@@ -143,6 +143,16 @@ fn a_node_that_is_not_fenced_is_found() {
     assert!(found.is_some(), "it hides in all of 100 seeds");
 }
 
+/// Its client loses patience and goes elsewhere, so no history shows it.
+#[test]
+fn a_request_that_is_never_answered_is_found() {
+    crate::quiet();
+    let options = Options { planted: Planted::one(Mutant::ExpireSilently), ..Options::default() };
+    assert!(
+        (0..40).any(|seed| run_seed(seed, options).verdict.to_string().contains("still waits"))
+    );
+}
+
 /// "No reply precedes the sync of its record on a majority" has teeth: the onlooker sees the first
 /// acknowledgement that is early, whether or not anything is lost by it.
 #[test]

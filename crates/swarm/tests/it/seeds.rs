@@ -144,6 +144,16 @@ fn partitions_hold_under_faults() {
     });
 }
 
+/// Thousands of keys, long pipelines and values, long lives.
+#[test]
+fn bulk_holds_under_faults() {
+    let events = ["snapshots installed", "loads of tables on disk", "answered unknown"];
+    hold(0..16, &events, |_| Options {
+        workload: Some(swarm::Workload::Bulk),
+        ..Options::default()
+    });
+}
+
 #[test]
 fn a_calm_cluster_answers_everything() {
     crate::quiet();

@@ -2,7 +2,7 @@
 
 use super::{Stream, ids};
 use crate::commands::integer;
-use crate::value::{Id, Progress};
+use crate::value::{Id, LONGEST_NAME, Progress};
 use crate::view::Writer;
 use wire::resp::{Args, Reply};
 
@@ -26,6 +26,16 @@ pub(super) fn unknown(args: &Args) -> Reply {
     let (name, sub) = (String::from_utf8_lossy(args.name()), String::from_utf8_lossy(args.get(1)));
     let text = format!("ERR unknown subcommand or wrong number of arguments for '{sub}'.");
     Reply::err(format!("{text} Try {} HELP.", name.to_uppercase()))
+}
+
+/// Refuses a name of a group or consumer that is too long to be kept with each pending entry.
+pub(super) fn short(name: &[u8]) -> Result<(), Reply> {
+    if name.len() > LONGEST_NAME {
+        return Err(Reply::err(format!(
+            "ERR a group or consumer has a name of {LONGEST_NAME} bytes at most"
+        )));
+    }
+    Ok(())
 }
 
 pub(super) fn no_group(group: &[u8], key: &[u8]) -> Reply {
@@ -121,6 +131,7 @@ pub(super) fn xgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     match () {
         () if args.is(1, "create") && (5..=8).contains(&args.len()) => {
             let last = last(args, stream, ids::strict)?;
+            short(group)?;
             if is_there {
                 return Err(Reply::err("BUSYGROUP Consumer Group name already exists"));
             }
@@ -136,6 +147,7 @@ pub(super) fn xgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         }),
         () if args.is(1, "createconsumer") && args.len() == 5 => {
             let (name, now_ms) = (args.get(4), db.cx().now_ms);
+            short(name)?;
             db.edit(key, |stream: &mut Stream| {
                 let is_new = !stream.has_consumer(group, name);
                 if is_new {
@@ -181,6 +193,7 @@ pub(super) fn edit_for<R>(
     (group, name): (&[u8], &[u8]),
     change: impl FnOnce(&mut Stream) -> Result<(R, bool), Reply>,
 ) -> Result<R, Reply> {
+    short(name)?;
     let mut is_new = false;
     let result = db.edit(key, |stream: &mut Stream| {
         let known = stream.has_consumer(group, name);

@@ -1,6 +1,6 @@
 //! XREAD and XREADGROUP: what is behind an id, or what no consumer of a group has had.
 
-use super::groups::edit_for;
+use super::groups::{edit_for, short};
 use super::{Stream, bulk, ids, shown};
 use crate::commands::repeats::seldom;
 use crate::commands::{integer, syntax};
@@ -76,6 +76,7 @@ impl<'a> Reading<'a> {
                     if !groups {
                         return only_groups("GROUP");
                     }
+                    short(args.get(i + 2))?;
                     reading.group = Some((args.get(i + 1), args.get(i + 2)));
                     i += 2;
                 }
@@ -162,9 +163,9 @@ impl<'a> Reading<'a> {
     /// The same command for one of its streams.
     pub(in crate::commands) fn only(&self, args: &Args, key: &[u8]) -> Args {
         let named = self.first..self.first + self.streams;
-        let at = named.clone().find(|i| args.get(*i) == key).unwrap_or(self.first);
-        let words = args.iter().take(self.first);
-        words.chain([args.get(at), args.get(at + self.streams)]).collect()
+        let its = named.filter(|i| args.get(*i) == key);
+        let places = its.clone().chain(its.map(|i| i + self.streams));
+        (0..self.first).chain(places).map(|i| args.get(i)).collect()
     }
 }
 

@@ -4,6 +4,9 @@
 use super::record::{self, GROUPS};
 use super::{Head, Id, Pending, Progress, Stream};
 
+/// Bytes of the name of a group or a consumer: each pending entry has both, twice.
+pub(crate) const LONGEST_NAME: usize = 512;
+
 impl Stream {
     /// How far a group is.
     pub fn group(&self, name: &[u8]) -> Option<Progress> {

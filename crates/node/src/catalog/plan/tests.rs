@@ -47,7 +47,7 @@ fn replicas_are_spread_within_a_tenth() {
     for nodes in [4, 5, 7, 9] {
         let mut catalog = catalog(&vec![""; nodes], 60);
         catalog.change(Change::Nodes(NodeChange::Balance { wanted: true }));
-        let plan = catalog.planned(ALL);
+        let plan = catalog.planned(ALL).0;
         carried_out(&mut catalog, &plan);
         let loads = catalog.loads(ALL);
         let held = loads.values().map(|load| load.replicas);
@@ -81,7 +81,7 @@ fn a_preview_goes_on_after_keyspaces_over_quorums() {
     let node = (1..=5).map(NodeId).find(all).expect("12 replicas on 5 nodes");
     let leave = NodeChange::Leave { node, heir: None };
     assert_eq!(catalog.change(Change::Nodes(leave)), Changed::Decided);
-    assert_eq!(catalog.planned(ALL).len(), 3);
+    assert_eq!(catalog.planned(ALL).0.len(), 3);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_node_that_leaves_is_emptied_and_zones_are_kept() {
     let mut catalog = catalog(&["a", "b", "c", "a", "b"], 20);
     let leave = NodeChange::Leave { node: NodeId(2), heir: None };
     assert_eq!(catalog.change(Change::Nodes(leave)), Changed::Decided);
-    let plan = catalog.planned(ALL);
+    let plan = catalog.planned(ALL).0;
     assert_eq!(plan.len(), 20);
     assert!(plan.iter().all(|it| it.to.contains(&NodeId(5))), "the other one in zone b: {plan:?}");
     assert_eq!(
@@ -141,7 +141,7 @@ fn any_order_of_changes() {
             }
             catalog.check();
             if prng.chance(1, 3) {
-                let plan = catalog.planned(ALL);
+                let plan = catalog.planned(ALL).0;
                 carried_out(&mut catalog, &plan);
             }
         }

@@ -1,0 +1,66 @@
+//! Histories that were once called linearizable.
+
+use super::*;
+
+const MS: u64 = 1_000_000;
+
+impl Seen {
+    /// One more answered command of client 1 on the one key, between two times in milliseconds.
+    fn then(mut self, command: Command, (from, to): (u64, u64), answer: Answer) -> Seen {
+        let parts = vec![Part { key: Key::from(&b"k"[..]), command }];
+        let number = self.history.invoked(1, parts, from * MS);
+        self.history.returned(number, to * MS, Outcome::Ok(vec![answer]));
+        self
+    }
+
+    fn passes(&self, workload: Workload) -> bool {
+        self.judge(workload, Duration::from_millis(2), 100_000).verdict.is_ok()
+    }
+}
+
+fn value(text: &str) -> Bytes {
+    Bytes::from(text.as_bytes())
+}
+
+#[test]
+fn a_key_must_expire_although_its_write_took_longer_than_it_was_to_live() {
+    let read = |at: u64, found: Option<Bytes>| {
+        let mut seen = Seen::default().then(Command::Set(value("v")), (0, 50), Answer::Done);
+        seen.expiries.push((0, 20));
+        seen.then(Command::Get, (at, at + 1), Answer::Value(found)).passes(Workload::Expiry)
+    };
+    assert!(read(51, None) && read(51, Some(value("v"))) && read(100, None));
+    assert!(!read(100, Some(value("v"))));
+}
+
+#[test]
+fn a_pipeline_keeps_its_order() {
+    let writes = [
+        (Workload::Registers, Command::Set(value("1")), Answer::Done, "1"),
+        (Workload::Append, Command::Append(value("a ")), Answer::Int(2), "a "),
+        (Workload::Counters, Command::Incr(1), Answer::Int(1), "1"),
+    ];
+    for (workload, write, answer, written) in writes {
+        let shown = Answer::Value(Some(value(written)));
+        let read = |found: Answer| {
+            let seen = Seen::default().then(write.clone(), (0, 5), answer.clone());
+            let seen = seen.then(Command::Get, (0, 5), found);
+            seen.then(Command::Get, (6, 7), shown.clone()).passes(workload)
+        };
+        assert!(read(shown.clone()), "{workload:?}");
+        assert!(!read(Answer::Value(None)), "{workload:?}");
+    }
+}
+
+/// Of two equal operations the search tries the one first that returns first. Found by seed 1636 of `--large`.
+#[test]
+fn an_operation_of_a_pipeline_is_not_put_off_for_its_like() {
+    let mut seen = Seen::default()
+        .then(Command::Set(value("a")), (0, 1), Answer::Done)
+        .then(Command::Del, (2, 9), Answer::Int(1))
+        .then(Command::GetSet(value("b")), (2, 9), Answer::Value(None))
+        .then(Command::Del, (3, 8), Answer::Int(1))
+        .then(Command::Get, (10, 11), Answer::Value(None));
+    seen.history.operations[3].process = 2;
+    assert!(seen.passes(Workload::Registers));
+}

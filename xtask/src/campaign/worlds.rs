@@ -1,0 +1,70 @@
+//! The kinds of campaigns.
+
+use swarm::{Options, Profile, REQUIRED, Workload, quorums};
+
+/// What must have happened in a campaign about nodes that come and go, beside all else.
+const MEMBERS: [&str; 2] = ["nodes invited", "nodes struck out"];
+
+/// What the seeds are about.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Worlds {
+    /// Whatever each of them draws.
+    #[default]
+    Drawn,
+    /// Nodes that come and go, keyspaces that move, partitions that are split and merged: all in each seed.
+    Members,
+    /// One replica of each partition of `default` is a witness; even seeds are as `Members`, odd ones as drawn.
+    Witnesses,
+    /// What no seed draws: keys in bulk, in every fourth seed collections; in every fifteenth, messages are damaged.
+    Large,
+    /// Keyspaces over quorums.
+    Quorums,
+}
+
+impl Worlds {
+    const NAMED: [(Worlds, &str); 4] = [
+        (Worlds::Members, "--members"),
+        (Worlds::Witnesses, "--witnesses"),
+        (Worlds::Large, "--large"),
+        (Worlds::Quorums, "--quorums"),
+    ];
+
+    pub(super) fn named(word: &str) -> Option<Worlds> {
+        Worlds::NAMED.iter().find(|(_, name)| *name == word).map(|(worlds, _)| *worlds)
+    }
+
+    pub(super) fn argument(self) -> Option<&'static str> {
+        Worlds::NAMED.iter().find(|(worlds, _)| *worlds == self).map(|(_, name)| *name)
+    }
+
+    pub(super) fn options(self, seed: u64) -> Options {
+        if self == Worlds::Large {
+            let workload = if seed % 4 == 3 { Workload::Collections } else { Workload::Bulk };
+            let profile = (seed % 15 == 14).then_some(Profile::Damaged);
+            return Options { workload: Some(workload), profile, ..Options::default() };
+        }
+        let witness_replica = self == Worlds::Witnesses;
+        let always =
+            (self == Worlds::Members || witness_replica && seed.is_multiple_of(2)).then_some(true);
+        Options {
+            moves: always,
+            joins: always,
+            cuts: always,
+            witness_replica,
+            ..Options::default()
+        }
+    }
+
+    /// What must have happened, else it was not tested.
+    pub(super) fn required(self) -> Vec<&'static str> {
+        match self {
+            Worlds::Drawn => REQUIRED.to_vec(),
+            Worlds::Members => [&REQUIRED[..], &MEMBERS].concat(),
+            Worlds::Witnesses => {
+                [&REQUIRED[..], &MEMBERS, &["elections won by a witness"]].concat()
+            }
+            Worlds::Large => [&REQUIRED[..], &["damaged messages dropped"]].concat(),
+            Worlds::Quorums => quorums::REQUIRED.to_vec(),
+        }
+    }
+}
