@@ -3,6 +3,7 @@
 pub(crate) mod chunks;
 pub(crate) mod manifest;
 pub(crate) mod moment;
+pub(crate) mod parts;
 pub(crate) mod read;
 #[cfg(test)]
 mod tests;
@@ -12,13 +13,13 @@ use crate::whole::{named, sync_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
 use manifest::{File, Manifest};
+use parts::{Partitions, complete, contract_of, cut_of, keyspaces, partitions, parts, table_of};
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use stdx::Planted;
-use wire::resp::Reply;
 
-/// A keyspace may be busy with a snapshot of its own for so long.
+/// So long it waits for a keyspace without a word.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -59,6 +60,9 @@ enum Verb {
 
 pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if let Some(Verb::Verify { dir }) = &args.verb {
+        if !dir.join(manifest::NAME).exists() {
+            complete(dir)?;
+        }
         for dir in parts(dir)? {
             let mut said = read::verify(&dir, Planted::NONE)?;
             said.extend(
@@ -74,10 +78,29 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if !args.all {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
-    for keyspace in keyspaces(&mut client)? {
-        whole(&mut client, &keyspace, &dir.join(&keyspace), args.apart)?;
+    all(args, &keyspaces(&mut client)?, dir)
+}
+
+/// One that fails does not keep the others from their backups.
+fn all(args: &Backup, names: &[String], dir: &Path) -> Result<(), Failure> {
+    let mut missing = Vec::new();
+    for name in names {
+        // A connection of its own frees what a failure has left frozen.
+        let client = Client::connect(&args.addr, args.password.as_deref());
+        if let Err(why) =
+            client.and_then(|mut it| whole(&mut it, name, &dir.join(name), args.apart))
+        {
+            missing.push(format!("keyspace {name} is not backed up: {why}"));
+        }
     }
-    Ok(())
+    for part in parts(dir).unwrap_or_default() {
+        let held = Manifest::read(&part)?;
+        if !names.iter().any(|name| name == held.whose()) {
+            let (part, name) = (part.display(), held.whose());
+            out::line(format_args!("{part}: keyspace {name} is no more; a restore brings it back"));
+        }
+    }
+    if missing.is_empty() { Ok(()) } else { Err(missing.join("\n")) }
 }
 
 /// A keyspace; each of several partitions into a folder of its own, since each has a log of its own.
@@ -90,31 +113,47 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
         }
         std::thread::sleep(PAUSE);
     };
+    let contract = contract_of(client, keyspace)?;
+    let form = |contract: &str| format!("{} TABLE {}", cut_of(contract), table_of(contract));
     for held in parts(dir).unwrap_or_default() {
         let held = Manifest::read(&held)?;
-        if held.whose() == keyspace && cut_of(&held.contract) != before.cut {
+        if held.whose() == keyspace && form(&held.contract) != form(&contract) {
             return Err(format!(
-                "{}: of keyspace {keyspace} as it was cut then (`{}`), now it is `{}`: take another folder",
+                "{}: of keyspace {keyspace} as it was cut and kept then (`{}`), now it is `{}`: take another folder",
                 dir.display(),
-                cut_of(&held.contract),
-                before.cut
+                form(&held.contract),
+                form(&contract)
             ));
         }
     }
     let mut source = Source { client, keyspace, before: &before };
     source.is_as_before(dir)?;
     match &before.names[..] {
-        [only] => take(&mut source, only, dir),
+        [only] => take(&mut source, only, dir)?,
         names if apart => {
             folders(names, dir).try_for_each(|(name, dir)| take(&mut source, name, &dir))?;
             let older = dir.join(moment::NAME);
             if older.exists() {
                 std::fs::remove_file(&older).map_err(|e| format!("{}: {e}", older.display()))?;
             }
-            Ok(())
         }
-        names => together(&mut source, names, dir),
+        names => together(&mut source, names, dir)?,
     }
+    match &before.names[..] {
+        [_] => promise(dir, &contract),
+        names => folders(names, dir).try_for_each(|(_, dir)| promise(&dir, &contract)),
+    }
+}
+
+/// A restore is to promise what the keyspace did last, not what it did at the first run.
+fn promise(dir: &Path, contract: &str) -> Result<(), Failure> {
+    let mut manifest = Manifest::read(dir)?;
+    if manifest.contract == contract {
+        return Ok(());
+    }
+    manifest.contract = contract.into();
+    manifest.write(dir)?;
+    sync_folder(dir)
 }
 
 /// A keyspace that is being backed up, and how it was cut when that began.
@@ -183,63 +222,6 @@ fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(),
     Err(failed("they are written faster than they are read"))
 }
 
-/// How a keyspace is cut.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Partitions {
-    /// Their names, in the order of the contract.
-    pub(crate) names: Vec<String>,
-    /// What the contract says of them.
-    pub(crate) cut: String,
-    /// Whether keys are on their way from one to another.
-    between: bool,
-}
-
-/// How a keyspace is cut now.
-pub(crate) fn partitions(client: &mut Client, keyspace: &str) -> Result<Partitions, Failure> {
-    let shown = client.fields(&[b"KEYSPACE", b"SHOW", keyspace.as_bytes()])?;
-    let mut names = shown.names(&format!("{keyspace}/"));
-    if names.is_empty() {
-        names.push(keyspace.to_owned()); // The only one has the keyspace's name.
-    }
-    let (cut, between) = (cut_of(&shown.text("contract")?).to_owned(), shown.get("keys").is_ok());
-    Ok(Partitions { names, cut, between })
-}
-
-/// What a contract says of partitions.
-pub(crate) fn cut_of(contract: &str) -> &str {
-    let from = contract.find("PARTITIONS").unwrap_or(0);
-    let to = contract.find(" TABLE").unwrap_or(contract.len());
-    contract.get(from..to).unwrap_or_default()
-}
-
-/// The backup in `dir`, or those in its folders.
-pub(crate) fn parts(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
-    if dir.join(manifest::NAME).exists() {
-        return Ok(vec![dir.to_owned()]);
-    }
-    let entries = std::fs::read_dir(dir).map_err(failed)?;
-    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
-    let mut paths = paths.map_err(failed)?;
-    paths.retain(|path| path.is_dir());
-    paths.sort();
-    // Of partitions one further down.
-    let found: Vec<PathBuf> = paths.iter().flat_map(|dir| parts(dir).unwrap_or_default()).collect();
-    if found.is_empty() {
-        Err(format!("{}: no {} there", dir.display(), manifest::NAME))
-    } else {
-        Ok(found)
-    }
-}
-
-/// All keyspaces.
-pub(crate) fn keyspaces(client: &mut Client) -> Result<Vec<String>, Failure> {
-    match client.ask(&["KEYSPACE", "LIST"])? {
-        Reply::Array(names) => Ok(names.iter().map(crate::client::text).collect()),
-        other => Err(format!("KEYSPACE LIST was answered with {other:?}")),
-    }
-}
-
 fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failure> {
     if dir.join(manifest::NAME).exists() {
         return add(source, keyspace, dir, 0);
@@ -288,9 +270,19 @@ fn patiently(client: &mut Client, args: &[&[u8]]) -> Result<Fields, Failure> {
     }
 }
 
-/// Has a view of the state frozen; what the node says of it.
+/// Has a view of the state frozen; what the node says of it. A view that is there ends in any case, but that of a large
+/// table takes long.
 fn begin(client: &mut Client, keyspace: &str) -> Result<Fields, Failure> {
-    patiently(client, &[b"ATOLL", b"BACKUP", b"BEGIN", keyspace.as_bytes()])
+    loop {
+        match patiently(client, &[b"ATOLL", b"BACKUP", b"BEGIN", keyspace.as_bytes()]) {
+            Err(text) if text.contains("another snapshot or backup") => {
+                out::line(format_args!(
+                    "{keyspace}: waiting for another snapshot or backup to end"
+                ));
+            }
+            other => return other,
+        }
+    }
 }
 
 /// The state that was begun, as a file in `dir`.
@@ -338,8 +330,15 @@ fn add(source: &mut Source<'_>, keyspace: &str, dir: &Path, upto: u64) -> Result
         Place { index: last.index, term: last.term, tail: last.tail.clone(), ..Place::default() };
     let first = match log(client, &start, upto) {
         Err(text) if text.starts_with("GONE") => {
-            out::line(format_args!("{}: {text}; taking a full state", dir.display()));
             let said = begin(client, keyspace)?;
+            // The log of an idle keyspace may hold no command to know it by; its time is that of the last one.
+            let now = Place::of(&said)?;
+            let is_same = (now.index, now.term, now.time) == (last.index, last.term, last.time);
+            if is_same && said.text("cluster")? == manifest.cluster {
+                nothing_new(dir, now.index);
+                return client.ask(&["ATOLL", "BACKUP", "END"]).map(|_| ());
+            }
+            out::line(format_args!("{}: {text}; taking a full state", dir.display()));
             let fits = manifest.admits(&said.text("cluster")?, said.number("index")?);
             fits.map_err(|why| format!("{}: {why}", dir.display()))?;
             manifest.files.push(full(client, &said, dir)?);
@@ -349,7 +348,7 @@ fn add(source: &mut Source<'_>, keyspace: &str, dir: &Path, upto: u64) -> Result
     };
     let upto = first.number("upto")?;
     if upto == start.index {
-        out::line(format_args!("{}: nothing new since position {upto}", dir.display()));
+        nothing_new(dir, upto);
         return Ok(());
     }
     let name = format!("log-{}-{upto}.atoll", start.index + 1);
@@ -370,6 +369,10 @@ fn add(source: &mut Source<'_>, keyspace: &str, dir: &Path, upto: u64) -> Result
     })?;
     manifest.files.push(Place { after: last.index, ..place }.file(name, Kind::Log, written));
     added(source, &manifest, dir)
+}
+
+fn nothing_new(dir: &Path, since: u64) {
+    out::line(format_args!("{}: nothing new since position {since}", dir.display()));
 }
 
 fn added(source: &mut Source<'_>, manifest: &Manifest, dir: &Path) -> Result<(), Failure> {

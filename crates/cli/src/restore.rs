@@ -5,7 +5,8 @@
 //! goes on when it is run again: the cluster knows how far it was, and of which backup and position.
 
 use crate::backup::manifest::{File, Manifest};
-use crate::backup::{Progress, cut_of, keyspaces, moment, partitions, parts, read};
+use crate::backup::parts::{Part, complete, contract_of, cut_of, keyspaces, partitions, table_of};
+use crate::backup::{Progress, moment, read};
 use crate::client::Client;
 use crate::{Failure, out};
 use node::Replay;
@@ -17,8 +18,8 @@ use wire::resp::Reply;
 
 /// About how many bytes of state go into one entry. Also what makes a restore resumable: pieces have numbers.
 const CHUNK: usize = 256 << 10;
-/// How long an argument is at most: well below any `max-value`.
-const PART: usize = 64 << 10;
+/// How long an argument is at most: the least `max-value` there is.
+const PART: usize = 1 << 10;
 /// How long to go on asking a cluster that does not answer.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -43,21 +44,20 @@ pub(crate) struct Restore {
 }
 
 pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
-    let dirs = parts(&args.dir)?;
-    if dirs.len() > 1 && args.at.is_some() {
-        return Err(format!(
-            "--at is of one keyspace: name a folder within {}",
-            args.dir.display()
-        ));
+    let all = complete(&args.dir)?;
+    match (&all[..], args.at) {
+        ([_, _, ..], Some(_)) => {
+            Err(format!("--at is of one keyspace: name a folder within {}", args.dir.display()))
+        }
+        ([parts], Some(_)) if parts.len() > 1 => {
+            Err("--at is for a keyspace of one partition: each has positions of its own".into())
+        }
+        _ => all.iter().try_for_each(|parts| restore(args, parts, all.len() > 1)),
     }
-    let read = |dir: PathBuf| Manifest::read(&dir).map(|manifest| (dir, manifest));
-    let all = dirs.into_iter().map(read).collect::<Result<Vec<_>, Failure>>()?;
-    let mut keyspaces = all.chunk_by(|(_, one), (_, next)| one.whose() == next.whose());
-    keyspaces.try_for_each(|partitions| restore(args, partitions))
 }
 
-/// A keyspace, from the backups of all its partitions.
-fn restore(args: &Restore, parts: &[(PathBuf, Manifest)]) -> Result<(), Failure> {
+/// A keyspace, from the backups of all its partitions; as one of `several`, unless that was done before.
+fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure> {
     let keyspace = parts[0].1.whose();
     let (mut sealed, mut changed, mut all, mut last) = (false, false, 0, 0);
     let position = |dir, manifest: &Manifest| {
@@ -83,16 +83,23 @@ fn restore(args: &Restore, parts: &[(PathBuf, Manifest)]) -> Result<(), Failure>
         let names = keyspaces(&mut target.client)?;
         reachable(&state, keyspace, &names)?;
         let contract = args.contract.as_ref().unwrap_or(&manifest.contract);
-        sealed = target.prepare(keyspace, &names, contract)?;
+        let id = backup_id(manifest, at)?;
+        sealed = match target.prepare(keyspace, &names, contract)? {
+            Found::Closed => true,
+            Found::Default => false,
+            // An earlier run has come this far, and perhaps not to the next keyspace.
+            Found::Open if several && nth == 0 && target.holds(keyspace, id)? => break,
+            Found::Open => return Err(format!("keyspace {keyspace} exists already")),
+        };
         // By its place: a partition that was split off has a number of its own, and a new keyspace counts them through.
         let name = target.fits(keyspace, (&manifest.contract, parts.len()), nth)?;
-        changed |= target.load((&name, sealed), backup_id(manifest, at)?, state)?;
+        changed |= target.load((&name, sealed), id, state)?;
         (all, last) = (all + keys, at);
     }
     if sealed {
         target.until_done(&[b"ATOLL", b"RESTORE", b"OPEN", keyspace.as_bytes()])?;
     } else if !changed {
-        out::line(format_args!("keyspace {keyspace} was restored from this before: nothing to do"));
+        out::line(format_args!("keyspace {keyspace} was restored from this before: left as it is"));
         return Ok(());
     }
     let place = match parts.len() {
@@ -133,6 +140,15 @@ fn reachable(state: &Replay, name: &str, names: &[String]) -> Result<(), Failure
     }
 }
 
+/// What there is of a keyspace in the cluster.
+enum Found {
+    /// To be filled, and opened afterwards.
+    Closed,
+    /// Every cluster has it: it is filled while it is empty.
+    Default,
+    Open,
+}
+
 /// The cluster, through one node.
 struct Target<'a> {
     addr: &'a str,
@@ -160,25 +176,42 @@ impl Target<'_> {
         Ok(now.names.swap_remove(nth))
     }
 
-    /// Sees to it that there is a keyspace to fill; whether it must be opened afterwards.
-    fn prepare(&mut self, name: &str, names: &[String], contract: &str) -> Result<bool, Failure> {
+    /// Sees to it that there is such a keyspace.
+    fn prepare(&mut self, name: &str, names: &[String], contract: &str) -> Result<Found, Failure> {
         if !names.iter().any(|known| known == name) && name != "default" {
             let mut words = vec!["ATOLL", "RESTORE", "CREATE", name];
             words.extend(contract.split_whitespace());
             match self.client.ask(&words) {
                 Err(why) if why.contains("exists already") => {} // It is not listed while it is being declared.
-                created => return created.map(|_| true),
+                created => return created.map(|_| Found::Closed),
             }
         }
         if self.is_being_restored(name)? {
             out::line(format_args!("keyspace {name} is being restored already: going on"));
-            return Ok(true);
+            return Ok(Found::Closed);
         }
-        // Every cluster has a `default`: it is filled while it is empty.
-        if name == "default" {
-            return Ok(false);
+        if name != "default" {
+            return Ok(Found::Open);
         }
-        Err(format!("keyspace {name} exists already"))
+        let own = contract_of(&mut self.client, name)?;
+        if (table_of(contract), table_of(&own)) == ("disk", "memory") {
+            return Err(format!(
+                "keyspace default keeps its contract, `{own}`: found the cluster with `TABLE disk`; or, if it \
+                 fits, restore its folder alone with --contract 'TABLE memory'"
+            ));
+        }
+        if own != contract {
+            out::line(format_args!("keyspace default keeps its contract, `{own}`"));
+        }
+        Ok(Found::Default)
+    }
+
+    /// Whether the keyspace was restored from the backup whose first partition has this id.
+    fn holds(&mut self, name: &str, backup: u64) -> Result<bool, Failure> {
+        let first = partitions(&mut self.client, name)?.names.swap_remove(0);
+        // One over quorums does not know the question.
+        let status = self.until_done(&[b"ATOLL", b"RESTORE", b"STATUS", first.as_bytes()]);
+        Ok(status.and_then(|status| status.number("backup")) == Ok(backup))
     }
 
     /// A restore that was cut off early has left a declaration: what for shows only once that is through.

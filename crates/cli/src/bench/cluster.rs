@@ -271,8 +271,19 @@ impl Cluster {
         }
     }
 
-    /// Ends all processes and removes what they wrote.
+    /// Ends all processes and removes what they wrote. It is a failure if one has ended by itself.
     pub(crate) fn stop(mut self) -> Result<(), Failure> {
+        for node in 0..self.len() {
+            if self.nodes[node].is_some()
+                && let Some(how) = self.ended(node)?
+            {
+                return Err(format!(
+                    "node {} has ended ({how}); it said:\n{}",
+                    node + 1,
+                    self.said(node)
+                ));
+            }
+        }
         (0..self.len()).try_for_each(|node| self.kill(node))
     }
 }

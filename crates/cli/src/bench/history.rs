@@ -44,7 +44,8 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     if let Some(page) = &args.html {
         write_whole(page, course.page().as_bytes())?;
     }
-    cluster.map_or(Ok(()), Cluster::stop)
+    cluster.map_or(Ok(()), Cluster::stop)?;
+    recorder.is_whole(&history)
 }
 
 /// Links cost time: only what cuts them needs them.

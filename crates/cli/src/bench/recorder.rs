@@ -8,6 +8,7 @@ use check::Bytes;
 use check::kv::{Command, KvOp, Reply};
 use check::{History, Operation, Outcome};
 use clap::ValueEnum;
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use stdx::Prng;
@@ -91,6 +92,20 @@ impl Recorder {
         Ok(((History { operations }, errors), done))
     }
 
+    /// Refuses a history in which a key was not read at the end: a write that was lost might not show in it.
+    pub(crate) fn is_whole(&self, history: &History<KvOp, Reply>) -> Result<(), Failure> {
+        let end = (self.until - self.origin).as_nanos();
+        let last = history.operations.iter().filter(|it| u128::from(it.invoked) >= end);
+        let read =
+            last.filter(|it| it.op.command == Command::Get && matches!(it.outcome, Outcome::Ok(_)));
+        match self.keys - read.map(|it| &it.op.key).collect::<BTreeSet<_>>().len() as u64 {
+            0 => Ok(()),
+            unread => Err(format!(
+                "{unread} keys could not be read at the end: what was lost may not show"
+            )),
+        }
+    }
+
     fn now(&self) -> u64 {
         u64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
@@ -128,9 +143,16 @@ impl<'a> Caller<'a> {
             let op = self.draw();
             self.perform(op, self.of.until);
         }
-        let last = self.of.until + self.of.patience;
+        let mut last = Instant::now() + self.of.patience;
         for key in 0..self.of.keys {
-            self.perform(KvOp::new(format!("{}k{key}", self.of.prefix), Command::Get), last);
+            let read = KvOp::new(format!("{}k{key}", self.of.prefix), Command::Get);
+            while Instant::now() < last {
+                if self.perform(read.clone(), last) {
+                    last = Instant::now() + self.of.patience;
+                    break;
+                }
+                std::thread::sleep(RECONNECT);
+            }
         }
         (self.records, self.errors)
     }
@@ -151,10 +173,11 @@ impl<'a> Caller<'a> {
         KvOp::new(key, command)
     }
 
-    fn perform(&mut self, op: KvOp, until: Instant) {
+    /// Whether it succeeded.
+    fn perform(&mut self, op: KvOp, until: Instant) -> bool {
         while self.connection.is_none() {
             if Instant::now() >= until {
-                return;
+                return false;
             }
             let address = &self.of.addresses[self.at % self.of.addresses.len()];
             let password = self.of.password.as_deref();
@@ -164,7 +187,7 @@ impl<'a> Caller<'a> {
                 std::thread::sleep(RECONNECT);
             }
         }
-        let Some(client) = &mut self.connection else { return };
+        let Some(client) = &mut self.connection else { return false };
         let words = words(&op);
         let invoked = self.of.now();
         let answer = client.answer(&words.iter().map(Vec::as_slice).collect::<Vec<_>>());
@@ -186,11 +209,13 @@ impl<'a> Caller<'a> {
             }
         };
         let returned = (outcome != Outcome::Unknown).then_some(returned);
+        let succeeded = matches!(outcome, Outcome::Ok(_));
         self.records.push(Operation { process: self.process, op, invoked, returned, outcome });
         if self.records.last().is_some_and(|record| record.outcome == Outcome::Unknown) {
             // A process has one operation at a time; one whose end nobody knows is still under way.
             self.process += self.of.clients;
         }
+        succeeded
     }
 }
 

@@ -10,7 +10,7 @@ use wire::resp::{Incoming, ReplyParser};
 /// What is fixed for a run; times in nanoseconds from its start.
 #[derive(Clone, Debug)]
 pub(crate) struct Rules {
-    /// Operations meant to start before are not counted.
+    /// Operations meant to start before are in no percentile.
     pub(crate) warm: u64,
     /// No operation starts at or after this.
     pub(crate) end: u64,
@@ -59,6 +59,8 @@ pub(crate) struct Driver {
     under_way: usize,
     pub(crate) tally: Tally,
     started: u64,
+    /// When a lane was last seen up.
+    connected: u64,
     /// Arrivals given up so far, and those of them after the warm-up.
     dropped: (u64, u64),
 }
@@ -76,6 +78,7 @@ impl Driver {
             under_way: 0,
             tally: Tally::default(),
             started: 0,
+            connected: 0,
             dropped: (0, 0),
         }
     }
@@ -202,6 +205,9 @@ impl Driver {
 
     fn finish(&mut self, waiting: &Waiting, answer: Answer, text: Option<&str>, now: u64) {
         self.source.over(&waiting.op);
+        if let Some(at) = now.checked_sub(self.rules.warm).filter(|_| answer.is_ok()) {
+            self.tally.succeeded(at);
+        }
         let Some(intended) = waiting.intended.checked_sub(self.rules.warm) else { return };
         if let (Err(error), Some(text)) = (answer, text) {
             self.tally.text(error, text);
@@ -230,6 +236,14 @@ impl Driver {
     pub(crate) fn is_over(&self, now: u64) -> bool {
         let started_all = now >= self.rules.end || self.started >= self.rules.requests;
         started_all && self.under_way == 0
+    }
+
+    /// Whether no time ends the run, and no lane has had a connection for longer than patience lasts.
+    pub(crate) fn is_forsaken(&mut self, now: u64) -> bool {
+        if self.lanes.iter().any(|lane| lane.up) {
+            self.connected = now;
+        }
+        self.rules.end == u64::MAX && now - self.connected > self.rules.patience
     }
 
     /// How late the schedule got: the longest wait for a free lane, and how many arrivals were never sent.

@@ -35,7 +35,7 @@ impl Progress {
         let of = self.length.map_or(String::new(), |length| format!(" of {length}"));
         let all = &second.latency;
         let mut line =
-            format!("{}: second {}{of}, {} operations", self.what, number + 1, all.len());
+            format!("{}: second {}{of}, {} operations", self.what, number + 1, second.succeeded);
         if !all.is_empty() {
             let at = |quantile| span(all.value_at_quantile(quantile));
             line += &format!(", p50 {}, p99 {}, max {}", at(0.5), at(0.99), at(1.0));

@@ -90,7 +90,7 @@ impl SecondOf {
         let all = &second.latency;
         let at = |quantile: f64| (!all.is_empty()).then(|| all.value_at_quantile(quantile));
         SecondOf {
-            succeeded: all.len(),
+            succeeded: second.succeeded,
             errors: second.errors,
             dropped: second.dropped,
             p50: at(0.5),

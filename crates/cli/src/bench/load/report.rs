@@ -45,9 +45,9 @@ pub(crate) fn settings(run: &Run) -> String {
 
 /// Rows for a table: name, successes, a second, percentiles.
 pub(crate) fn rows(run: &Run) -> Vec<Vec<String>> {
-    let seconds = run.length as f64 / 1e9;
+    let of_each = run.throughput() / run.succeeded().max(1) as f64;
     let row = |name: &str, all: &Latencies| {
-        let rate = format!("{:.0}", all.len() as f64 / seconds);
+        let rate = format!("{:.0}", all.len() as f64 * of_each);
         let at = |(_, quantile): &(&str, f64)| match all.len() {
             0 => "-".to_owned(),
             _ => span(all.value_at_quantile(*quantile)),

@@ -114,6 +114,9 @@ impl<'a> Sockets<'a> {
 
     /// Connects what is down, and gives up what waits too long.
     fn tend(&mut self, driver: &mut Driver, now: u64) -> Result<(), Failure> {
+        if driver.is_forsaken(now) {
+            return Err("no server can be reached any more (--patience)".into());
+        }
         for at in driver.overdue(now) {
             self.close(driver, at, now, "no answer in time");
         }

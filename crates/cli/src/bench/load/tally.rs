@@ -69,6 +69,8 @@ impl OfKind {
 /// What came to its end within one second.
 #[derive(Clone, Debug)]
 pub(crate) struct Second {
+    /// Also those that were meant to start in the warm-up: they are in no percentile.
+    pub(crate) succeeded: u64,
     pub(crate) errors: Errors,
     /// Arrivals that were given up, never sent.
     pub(crate) dropped: u64,
@@ -77,12 +79,13 @@ pub(crate) struct Second {
 
 impl Default for Second {
     fn default() -> Second {
-        Second { errors: Errors::default(), dropped: 0, latency: latencies() }
+        Second { succeeded: 0, errors: Errors::default(), dropped: 0, latency: latencies() }
     }
 }
 
 impl Second {
     pub(crate) fn merge(&mut self, other: &Second) {
+        self.succeeded += other.succeeded;
         self.errors += other.errors;
         self.dropped += other.dropped;
         self.latency.add(&other.latency).expect("the same range");
@@ -116,6 +119,12 @@ impl Tally {
             Ok(_) => self.second.latency.saturating_record(done.at - done.intended),
             Err(error) => self.second.errors.add(error),
         }
+    }
+
+    /// A success at `at`, whenever it was meant to start: a server that is overloaded answers old questions only.
+    pub(crate) fn succeeded(&mut self, at: u64) {
+        self.turn(at);
+        self.second.succeeded += 1;
     }
 
     pub(crate) fn dropped(&mut self, count: u64, at: u64) {

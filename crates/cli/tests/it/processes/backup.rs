@@ -234,3 +234,65 @@ fn partitions_are_backed_up_as_of_one_moment() {
     let counts: Vec<u64> = keys().map(read).collect();
     assert!(counts.is_sorted_by(|a, b| a >= b) && counts[0] - counts[7] <= 1, "{counts:?}");
 }
+
+#[test]
+fn all_keyspaces_come_back_as_they_were_last() {
+    let (_guard, dir) = folder();
+    let path = dir.to_str().expect("a path");
+    let (first, second) = (Cluster::start(""), Cluster::start("max-value = \"1KiB\""));
+    let mut client = first.client(1);
+    let mut say = |line: &str| while client.text(line) != "OK" {};
+    say("KEYSPACE CREATE account READS lease DRIFT=500ppm");
+    say("KEYSPACE CREATE carts REPLICATION quorum N=3 R=2 W=2 CONSISTENCY eventual");
+    say("KEYSPACE CREATE parted PARTITIONS 2");
+    (0..20).for_each(|key| say(&format!("SET parted:{key} {}", "v".repeat(500))));
+    ["SET plain 0", "SELECT 1", "SET plain 1"].into_iter().for_each(&mut say);
+    let addr = first.client_address(1).to_string();
+    let all = || atoll(&["backup", "--addr", &addr, "--all", path]);
+    let (done, said) = all();
+    assert!(!done && said.contains("keyspace carts is not backed up"), "{said}");
+    ["KEYSPACE ALTER account READS index", "KEYSPACE DROP carts"].into_iter().for_each(say);
+    let (done, said) = all();
+    assert!(done, "{said}");
+
+    let (done, said) = restore(&second, 1, &dir.join("parted"), &["--at", "3"]);
+    assert!(!done && said.contains("of one partition"), "{said}");
+    let (done, said) = restore(&second, 1, &dir.join("parted/0001"), &[]);
+    assert!(!done && said.contains("has 2 partitions, the backup 1"), "{said}");
+    let (done, said) = restore(&second, 1, &dir.join("default"), &["--contract", "TABLE disk"]);
+    assert!(!done && said.contains("keeps its contract"), "{said}");
+    let mut client = second.client(1);
+    assert_eq!(client.text("KEYSPACE LIST"), "default");
+    // As a run that was cut off behind the first keyspace, and another.
+    for dir in [dir.join("account"), dir.clone()] {
+        let (done, said) = restore(&second, 1, &dir, &[]);
+        assert!(done, "{said}");
+    }
+    assert!(!client.text("KEYSPACE SHOW account").contains("READS lease"));
+    assert_eq!(client.text("GET plain"), "0");
+    assert_eq!([client.text("SELECT 1"), client.text("GET plain")], ["OK", "1"]);
+
+    std::fs::remove_dir_all(dir.join("parted/0001")).expect("there");
+    let (done, said) = atoll(&["backup", "verify", path]);
+    assert!(!done && said.contains("has 2 partitions, the backup 1"), "{said}");
+}
+
+#[test]
+fn a_keyspace_that_nobody_writes_is_backed_up_night_after_night() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let addr = cluster.client_address(1).to_string();
+    for night in ["monday", "monday", "monday", "tuesday"] {
+        let dir = dir.join(night);
+        let (done, said) = atoll(&[
+            "backup",
+            "--addr",
+            &addr,
+            "--keyspace",
+            "default",
+            dir.to_str().expect("a path"),
+        ]);
+        assert!(done, "{said}");
+    }
+    let (done, said) = atoll(&["backup", "verify", dir.to_str().expect("a path")]);
+    assert!(done, "{said}");
+}

@@ -217,3 +217,28 @@ fn inserts_are_read_once_they_are_answered_in_order() {
     source.write(&ops[0], &mut out);
     assert!(out.starts_with(b"*3\r\n$3\r\nSET\r\n$15\r\nt-k000000000010\r\n$8\r\n"));
 }
+
+/// It answers 100 a second, and until the end only what was meant to start in the warm-up.
+#[test]
+fn what_an_overloaded_server_answers_is_its_throughput() {
+    let pace = Pace::Open(Schedule::new(700, 0, 1, 60_000 * MS));
+    let rules = Rules { warm: 2_000 * MS, ..rules(5_000 * MS) };
+    let mut driver = Driver::new(rules, source("get=1", 10), pace, 1);
+    driver.up(0);
+    for now in (0..500).map(|step| step * 10 * MS) {
+        driver.fill(now);
+        driver.received(0, b"$-1\r\n", now + 10 * MS - 1).unwrap();
+    }
+    let seconds = driver.tally.take_seconds(true);
+    assert_eq!(seconds.iter().map(|(_, it)| it.succeeded).collect::<Vec<_>>(), [100; 3]);
+}
+
+#[test]
+fn a_run_of_so_many_requests_does_not_wait_for_a_server_for_ever() {
+    let rules = Rules { requests: 9, ..rules(u64::MAX) };
+    let mut driver = Driver::new(rules, source("get=1", 10), Pace::Closed, 1);
+    driver.up(0);
+    assert!(!driver.is_forsaken(10_000 * MS));
+    driver.down(0, 10_000 * MS, "closed");
+    assert!(!driver.is_forsaken(16_000 * MS) && driver.is_forsaken(16_001 * MS));
+}

@@ -25,6 +25,7 @@ pub(crate) fn made_up(seed: u64, rate: u64, seconds: u64) -> Run {
             kind.latency.record(latency).unwrap();
             kind.service.record(latency / 2).unwrap();
         }
+        second.succeeded = second.latency.len();
         second.errors.add(Error::Unknown);
         second.dropped = prng.below(3);
         counted.lateness.dropped += second.dropped;

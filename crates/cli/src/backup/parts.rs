@@ -1,0 +1,102 @@
+//! Keyspaces and their partitions: as a cluster has them, and as a folder does.
+
+use super::manifest::{self, Manifest};
+use crate::Failure;
+use crate::client::Client;
+use std::path::{Path, PathBuf};
+use wire::resp::Reply;
+
+/// How a keyspace is cut.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Partitions {
+    /// Their names, in the order of the contract.
+    pub(crate) names: Vec<String>,
+    /// What the contract says of them.
+    pub(crate) cut: String,
+    /// Whether keys are on their way from one to another.
+    pub(super) between: bool,
+}
+
+/// How a keyspace is cut now.
+pub(crate) fn partitions(client: &mut Client, keyspace: &str) -> Result<Partitions, Failure> {
+    let shown = client.fields(&[b"KEYSPACE", b"SHOW", keyspace.as_bytes()])?;
+    let mut names = shown.names(&format!("{keyspace}/"));
+    if names.is_empty() {
+        names.push(keyspace.to_owned()); // The only one has the keyspace's name.
+    }
+    let (cut, between) = (cut_of(&shown.text("contract")?).to_owned(), shown.get("keys").is_ok());
+    Ok(Partitions { names, cut, between })
+}
+
+/// What a contract says of partitions.
+pub(crate) fn cut_of(contract: &str) -> &str {
+    let from = contract.find("PARTITIONS").unwrap_or(0);
+    let to = contract.find(" TABLE").unwrap_or(contract.len());
+    contract.get(from..to).unwrap_or_default()
+}
+
+/// Where a contract says that keys are kept.
+pub(crate) fn table_of(contract: &str) -> &'static str {
+    if contract.contains("TABLE disk") { "disk" } else { "memory" }
+}
+
+/// What a keyspace promises now.
+pub(crate) fn contract_of(client: &mut Client, keyspace: &str) -> Result<String, Failure> {
+    client.fields(&[b"KEYSPACE", b"SHOW", keyspace.as_bytes()])?.text("contract")
+}
+
+/// The backup in `dir`, or those in its folders.
+pub(crate) fn parts(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
+    if dir.join(manifest::NAME).exists() {
+        return Ok(vec![dir.to_owned()]);
+    }
+    let entries = std::fs::read_dir(dir).map_err(failed)?;
+    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
+    let mut paths = paths.map_err(failed)?;
+    paths.retain(|path| path.is_dir());
+    paths.sort();
+    // Of partitions one further down.
+    let found: Vec<PathBuf> = paths.iter().flat_map(|dir| parts(dir).unwrap_or_default()).collect();
+    if found.is_empty() {
+        Err(format!("{}: no {} there", dir.display(), manifest::NAME))
+    } else {
+        Ok(found)
+    }
+}
+
+/// A partition's folder, and what is in it.
+pub(crate) type Part = (PathBuf, Manifest);
+
+/// The backups in `dir`, keyspace by keyspace. Refused if a partition is missing.
+pub(crate) fn complete(dir: &Path) -> Result<Vec<Vec<Part>>, Failure> {
+    let read = |dir: PathBuf| Manifest::read(&dir).map(|manifest| (dir, manifest));
+    let all = parts(dir)?.into_iter().map(read).collect::<Result<Vec<Part>, Failure>>()?;
+    let together = |one: &Part, next: &Part| {
+        expected(&one.1) > 1 && one.1.whose() == next.1.whose() && one.0.parent() == next.0.parent()
+    };
+    let whole = |parts: &[Part]| {
+        let (name, expected, count) = (parts[0].1.whose(), expected(&parts[0].1), parts.len());
+        if count != expected {
+            let dir = dir.display();
+            return Err(format!(
+                "{dir}: keyspace {name} has {expected} partitions, the backup {count}"
+            ));
+        }
+        Ok(parts.to_vec())
+    };
+    all.chunk_by(together).map(whole).collect()
+}
+
+/// How many partitions the keyspace had.
+fn expected(manifest: &Manifest) -> usize {
+    cut_of(&manifest.contract).split(' ').nth(1).and_then(|count| count.parse().ok()).unwrap_or(1)
+}
+
+/// All keyspaces.
+pub(crate) fn keyspaces(client: &mut Client) -> Result<Vec<String>, Failure> {
+    match client.ask(&["KEYSPACE", "LIST"])? {
+        Reply::Array(names) => Ok(names.iter().map(crate::client::text).collect()),
+        other => Err(format!("KEYSPACE LIST was answered with {other:?}")),
+    }
+}
