@@ -387,7 +387,7 @@ fn summary(
 ) -> String {
     let mut text = format!(
         "# Campaign of {date} at {commit}\n\n`{command}`: seeds {from}..{to}, each run twice and compared.\n\n\
-         {} seeds, {} failed. {} had 200 operations of 3 clients on at most 5 keys, a third overlapping and \
+         {} seeds, {} failed. {} had 200 operations, a third overlapping and \
          half answered.\n",
         campaign.seeds,
         campaign.failed.len(),

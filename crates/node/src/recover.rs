@@ -280,7 +280,9 @@ impl Node {
         if !founders.is_empty() {
             // First: the record of a replica that joins would else mean that it founds the group.
             self.moves.founders.extend(founders);
-            out.persist(Record::Moves(self.moves.clone()));
+            if !self.config.planted.is(Mutant::ForgetFounders) {
+                out.persist(Record::Moves(self.moves.clone()));
+            }
         }
         for info in missing {
             let id = info.group;

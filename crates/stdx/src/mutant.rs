@@ -189,6 +189,8 @@ pub enum Mutant {
     TrustSeals,
     /// node: a replica that joins a group counts all whom it knows as the founding voters.
     JoinAsFounder,
+    /// node: who has founded a group is not written down before a replica joins it.
+    ForgetFounders,
     /// node: a deleted replica leaves nothing that says so.
     ForgetTombstone,
     /// node: the catalog is told that a move is over before the new members are agreed on.

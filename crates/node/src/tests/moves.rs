@@ -3,7 +3,7 @@
 use super::hostile::small;
 use super::{Trio, config};
 use crate::{CATALOG_GROUP, Config, ConnId, DEFAULT_GROUP, GroupId, Request};
-use stdx::NodeId;
+use stdx::{Mutant, NodeId, Planted};
 use storage::{Log, LogConfig};
 
 impl Trio {
@@ -214,4 +214,27 @@ fn a_replica_that_joins_does_not_stand() {
     trio.moved();
     assert_eq!(trio.holders(DEFAULT_GROUP), [(2, 4), (3, 5)]);
     assert_eq!(trio.run(0, 1, &["GET a"]), "$1 1");
+}
+
+/// How many voters a new replica counts after a start, having heard nothing of the group of one that it joins.
+fn voters_after_a_start(planted: Planted) -> usize {
+    const GROUP: GroupId = DEFAULT_GROUP + 1;
+    let config = |n| Config { planted, ..config(n) };
+    let mut trio = Trio::with(64 << 10, config);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE k REPLICATION raft N=1", "SET k:a 1"]), "+OK +OK");
+    let (founder, _) = trio.holders(GROUP)[0];
+    let new: Vec<usize> = (0..3).filter(|n| *n as u64 + 1 != founder).collect();
+    trio.loses = |it| matches!(it, crate::Content::Raft { group: GROUP, .. });
+    trio.run(0, 1, &[&format!("KEYSPACE MOVE k TO {},{}", new[0] + 1, new[1] + 1)]);
+    while trio.holders(GROUP).len() < 3 {
+        trio.turn();
+    }
+    trio.start_again(new[0], config(new[0] as u64 + 1));
+    trio.nodes[new[0]].0.core().groups[&GROUP].raft.voters().len()
+}
+
+#[test]
+fn a_replica_that_joins_is_no_voter_after_a_start_either() {
+    assert_eq!(voters_after_a_start(Planted::NONE), 1);
+    assert_eq!(voters_after_a_start(Planted::one(Mutant::ForgetFounders)), 3);
 }
