@@ -78,8 +78,13 @@ impl Raft {
         self.arm_election(now);
         let idles = self.is_a_witness() && self.config.planted.is(Mutant::WitnessNeverStands);
         if !self.may_stand() || idles {
-            // A learner, or removed. It only forgets a leader that is silent.
+            // A learner, or removed: it forgets a leader that is silent. That one may only be quiet, and would not
+            // speak again by itself; so a learner asks as if it stood, and counts no vote.
             self.role = Role::Follower { leader: None, incoming: None };
+            let learns = self.configuration().learners.contains(self.config.id);
+            if learns && !self.config.planted.is(Mutant::LearnerWaitsInSilence) {
+                self.ask_for_pre_votes(out);
+            }
             return;
         }
         let me = NodeSet::from_iter([self.config.id]);
@@ -87,6 +92,10 @@ impl Raft {
             return self.become_candidate(now, false, out);
         }
         self.role = Role::PreCandidate { granted: me };
+        self.ask_for_pre_votes(out);
+    }
+
+    fn ask_for_pre_votes(&self, out: &mut Effects<Raft>) {
         let (term, last) = (self.term + 1, self.log.last());
         for peer in self.electors() {
             out.send(peer, Message::PreVote { term, last });

@@ -98,7 +98,7 @@ impl Raft {
     /// Whether this replica votes in a configuration that may still be needed: the last committed one or a later
     /// one. A server that its own log removes goes on standing until that is committed, for it may be the only one
     /// whose log can win (section 4.2.2, figure 4.6).
-    pub(crate) fn may_stand(&self) -> bool {
+    pub fn may_stand(&self) -> bool {
         self.log.configurations_from(self.commit).any(|some| some.votes(self.config.id))
     }
 

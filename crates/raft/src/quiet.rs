@@ -27,8 +27,9 @@
 //! its life, quiet or awake, or it has stepped down by a message of somebody who is awake, and is awake itself; or its
 //! node is silent or in a new life, which the follower's host sees by itself and says. A lost wake-up is no more than a
 //! lost heartbeat: the leader is awake and sends the next. A follower that was started again is armed; if its leader is
-//! quiet, it is woken by `PeerUp`, or by the pre-vote. A leader whose node is heard but does not hear is noticed when
-//! it matters: a follower whose host has asked it in vain is armed (`Unanswered`).
+//! quiet, it is woken by `PeerUp`, or by the pre-vote. So it is by that of a follower that a late word has armed,
+//! which is why learners send one, too. A leader whose node is heard but does not hear is noticed when it matters: a
+//! follower whose host has asked it in vain is armed (`Unanswered`).
 //!
 //! **Safety.** Being quiet changes deadlines only. A quiet follower's `heard` is as old as it is: it refuses votes for
 //! what it promised and no longer; so a lease runs out by itself, and who wakes a follower leaves the promise whole.

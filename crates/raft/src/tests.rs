@@ -25,6 +25,8 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::WitnessServes, include_str!("../testdata/witness.txt")),
         (Mutant::ChangeBeforeStored, include_str!("../testdata/witness_change.txt")),
         (Mutant::WitnessTakesSnapshot, include_str!("../testdata/witness_snapshot.txt")),
+        (Mutant::LearnerWaitsInSilence, include_str!("../testdata/quiet_learner.txt")),
+        (Mutant::PeerUpUnheard, include_str!("../testdata/absent.txt")),
     ] {
         let told = sim::script::run(&language::Words(Planted::one(mutant)), text, 1);
         assert_ne!(told, text, "{mutant:?} goes unnoticed");

@@ -349,6 +349,8 @@ pub enum Mutant {
     LoadBeforeOverwrite,
     /// storage: the frozen view of a table on disk shows what was written later.
     FreezeSeesLater,
+    /// raft: a learner that has forgotten its leader asks nobody.
+    LearnerWaitsInSilence,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

@@ -98,6 +98,8 @@ impl Twin {
         }
         for (stamp, to, message) in effects.sends {
             match &message {
+                // DIFFERENCE: a learner of ours asks for pre-votes without standing, to wake a leader that is quiet.
+                Message::PreVote { .. } if !self.ours.may_stand() => {}
                 Message::PreVote { .. } => did.stands = Some(CAMPAIGN_PRE_ELECTION),
                 Message::Vote { transfer: true, .. } => did.stands = Some(CAMPAIGN_TRANSFER),
                 Message::VoteReply { granted: true, .. } => did.promised = Some(Promise::Vote),

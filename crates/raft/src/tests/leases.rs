@@ -572,8 +572,8 @@ pub(super) const MUTANTS: [Mutant; 9] = [
 ];
 
 /// Bugs found where everything happens at once.
-pub(super) const ALL_MUTANTS: [Mutant; 3] =
-    [Mutant::RoundCountsItselfRemoved, Mutant::RestInHandover, Mutant::PeerUpUnheard];
+pub(super) const ALL_MUTANTS: [Mutant; 2] =
+    [Mutant::RoundCountsItselfRemoved, Mutant::RestInHandover];
 
 pub(super) const QUIET_MUTANTS: [Mutant; 1] = [Mutant::PeerDownUnheard];
 
