@@ -216,8 +216,8 @@ fn a_replica_that_joins_does_not_stand() {
     assert_eq!(trio.run(0, 1, &["GET a"]), "$1 1");
 }
 
-/// How many voters a new replica counts after a start, having heard nothing of the group of one that it joins.
-fn voters_after_a_start(planted: Planted) -> usize {
+/// How many lead a group of one, when a replica that joins it was started again before it heard anything of it.
+fn leaders_after_a_start(planted: Planted) -> usize {
     const GROUP: GroupId = DEFAULT_GROUP + 1;
     let config = |n| Config { planted, ..config(n) };
     let mut trio = Trio::with(64 << 10, config);
@@ -230,11 +230,14 @@ fn voters_after_a_start(planted: Planted) -> usize {
         trio.turn();
     }
     trio.start_again(new[0], config(new[0] as u64 + 1));
-    trio.nodes[new[0]].0.core().groups[&GROUP].raft.voters().len()
+    trio.cut = Some(NodeId(founder));
+    trio.loses = |_| false;
+    trio.turns(3_000);
+    trio.nodes.iter().filter(|(host, _)| host.core().groups[&GROUP].raft.is_leading()).count()
 }
 
 #[test]
 fn a_replica_that_joins_is_no_voter_after_a_start_either() {
-    assert_eq!(voters_after_a_start(Planted::NONE), 1);
-    assert_eq!(voters_after_a_start(Planted::one(Mutant::ForgetFounders)), 3);
+    assert_eq!(leaders_after_a_start(Planted::NONE), 1);
+    assert_eq!(leaders_after_a_start(Planted::one(Mutant::ForgetFounders)), 2);
 }
