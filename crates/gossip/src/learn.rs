@@ -44,7 +44,7 @@ impl Gossip {
                 {
                     return self.accuse(now, node, by);
                 }
-                return Err(Ignored::OldNews);
+                return self.on_old_news(node, member.standing);
             }
         }
         if !self.joining {
@@ -52,6 +52,15 @@ impl Gossip {
         }
         self.follow(now, (node, watched), by);
         self.seen(node, out);
+        Ok(())
+    }
+
+    /// Whoever doubts a member that has contradicted since has missed that, and would give it up: it is news again.
+    fn on_old_news(&mut self, node: NodeId, said: Standing) -> Handled {
+        if said == Standing::Alive || self.members[&node].standing != Standing::Alive {
+            return Err(Ignored::OldNews);
+        }
+        self.rumors.begin(node);
         Ok(())
     }
 
@@ -165,8 +174,11 @@ impl Gossip {
             return Err(Ignored::LaterLife);
         }
         let so = (said, standing) <= (own.incarnation, own.standing);
-        if so || own.standing == Standing::Left || self.config.planted.is(Mutant::NeverRefute) {
+        if own.standing == Standing::Left || self.config.planted.is(Mutant::NeverRefute) {
             return Err(Ignored::OldNews);
+        }
+        if so {
+            return self.on_old_news(me, standing);
         }
         if !self.config.planted.is(Mutant::RefuteWithoutRaise) {
             own.incarnation.raised = said.raised.saturating_add(1);

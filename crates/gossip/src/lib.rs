@@ -17,6 +17,7 @@
 //! | Lifeguard IV.B | how long a suspicion lasts | `suspicion` |
 //! | SWIM 3.1, 4.3 | ping, ping-req; whom to ask next | `probe` |
 //! | Lifeguard IV.A | how far this member trusts itself | `health` |
+//! | | ways around a link that is cut | `detour` |
 //! | phi 4 | listening: heartbeats, silence | `listen` |
 //! | phi 3, 4.2 | the level of suspicion: arithmetic | `phi` |
 //! | | joining through seeds, and what gossip has missed | `pull` |
@@ -45,6 +46,7 @@ extern crate alloc;
 extern crate std;
 
 mod config;
+mod detour;
 mod health;
 mod learn;
 mod listen;

@@ -1,6 +1,7 @@
 //! SWIM's failure detector (SWIM 3.1): in each period this member asks one other whether it lives; if no answer comes
 //! in time, it asks some others to try; if none comes until the period ends, the other is suspected.
 
+use crate::detour::Detour;
 use crate::health::Health;
 use crate::state::Timer;
 use crate::step::Handled;
@@ -29,6 +30,8 @@ pub(crate) struct Probe {
     number: u64,
     /// Questions asked for others.
     pub(crate) relays: BTreeMap<u64, Relay>,
+    /// Who has answered others, and not this member.
+    pub(crate) detours: BTreeMap<NodeId, Detour>,
     pub(crate) health: Health,
 }
 
@@ -59,6 +62,7 @@ impl Probe {
             asked: None,
             number: life << 32,
             relays: BTreeMap::new(),
+            detours: BTreeMap::new(),
             health: Health::default(),
         }
     }
@@ -76,6 +80,7 @@ impl Probe {
     pub(crate) fn remove(&mut self, node: NodeId) {
         let Some(at) = self.order.iter().position(|id| *id == node) else { return };
         self.order.remove(at);
+        self.detours.remove(&node);
         self.next -= usize::from(at < self.next);
         self.asked = self.asked.filter(|asked| asked.target != node);
     }
@@ -90,7 +95,7 @@ impl Probe {
         target
     }
 
-    fn helpers(&self, target: NodeId, prng: &mut Prng) -> Vec<NodeId> {
+    pub(crate) fn helpers(&self, target: NodeId, prng: &mut Prng) -> Vec<NodeId> {
         let most = self.swim.helpers.min(self.order.len().saturating_sub(1));
         let mut helpers: Vec<NodeId> = Vec::new();
         while helpers.len() < most {
@@ -103,7 +108,7 @@ impl Probe {
         helpers
     }
 
-    fn number(&mut self) -> u64 {
+    pub(crate) fn number(&mut self) -> u64 {
         self.number += 1;
         self.number
     }
@@ -111,6 +116,7 @@ impl Probe {
     pub(crate) fn check(&self) {
         assert!(self.next <= self.order.len(), "the next to ask is nobody");
         assert!(self.relays.len() <= MOST_RELAYS, "{} questions of others", self.relays.len());
+        self.detours.iter().for_each(|(target, detour)| detour.check(*target));
         if let Some(asked) = &self.asked {
             assert!(asked.nacks <= asked.helpers, "more helpers than were asked");
             assert!(asked.number <= self.number, "a question that was not asked");
@@ -119,7 +125,7 @@ impl Probe {
 }
 
 impl Gossip {
-    fn probing(&mut self) -> Result<&mut Probe, Ignored> {
+    pub(crate) fn probing(&mut self) -> Result<&mut Probe, Ignored> {
         match &mut self.watch {
             Watch::Probe(probe) => Ok(probe),
             Watch::Listen(_) => Err(Ignored::OtherDetector),
@@ -135,6 +141,7 @@ impl Gossip {
             probe.health.worse(missed);
             self.suspect(now, asked.target, out);
         }
+        self.try_detours(out);
         let Watch::Probe(probe) = &mut self.watch else { return };
         let Some(target) = probe.target(&mut self.prng) else { return };
         let number = probe.number();
@@ -194,16 +201,19 @@ impl Gossip {
         number: u64,
         out: &mut Effects<Gossip>,
     ) -> Handled {
+        let of_a_detour = self.on_way_back(from, number);
         let probe = self.probing()?;
-        if probe.asked.is_some_and(|asked| asked.number == number) {
+        if let Some(Asked { target, .. }) = probe.asked.take_if(|asked| asked.number == number) {
             // From the target itself or from a helper: it lives.
-            probe.asked = None;
+            if from != target {
+                probe.detours.entry(target).or_insert(Detour::found(from));
+            }
             probe.health.better();
             self.timers.set(Timer::Answer, None);
             return Ok(());
         }
         let relay = probe.relays.get(&number).filter(|relay| relay.target == from);
-        let Relay { asker, number: asked, .. } = *relay.ok_or(Ignored::LateAnswer)?;
+        let Some(&Relay { asker, number: asked, .. }) = relay else { return of_a_detour };
         probe.relays.remove(&number);
         self.timers.set(Timer::Relay(number), None);
         self.say(asker, Message::Ack { number: asked }, out);

@@ -201,6 +201,17 @@ impl Gossip {
         let said = rumors.iter().map(|rumor| rumor.node).collect::<Vec<_>>();
         let more = picked.into_iter().filter(|node| !said.contains(node));
         rumors.extend(more.map(|node| self.rumor(node)));
+        self.send(to, (message, rumors), out);
+    }
+
+    /// Sends a message with just this news.
+    pub(crate) fn send(
+        &mut self,
+        to: NodeId,
+        (message, rumors): (Message, Vec<Rumor>),
+        out: &mut Effects<Gossip>,
+    ) {
+        let me = self.config.id;
         assert_ne!(to, me, "a word to oneself");
         assert!(rumors.len() <= rumors::MOST + 2, "{} rumors in a packet", rumors.len());
         let (cluster, incarnation) = (self.config.cluster, self.members[&me].incarnation);

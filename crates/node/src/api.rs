@@ -142,6 +142,13 @@ pub enum Event {
         /// Why, and what to do.
         reason: String,
     },
+    /// A peer answers other nodes and not this one: what is said to it goes by way of another. Or that is over.
+    Detour {
+        /// Who.
+        peer: NodeId,
+        /// Through whom. None: the link works again, or the peer is given up.
+        via: Option<NodeId>,
+    },
     /// The log ended in a write that a crash had cut short: it was never acknowledged, and is gone.
     TornTail {
         /// File and offset.
@@ -422,6 +429,8 @@ pub struct PeerStatus {
     pub suspicion: f64,
     /// For how long nothing was heard of it.
     pub silence: Duration,
+    /// Through whom it is reached, if the link to it is cut.
+    pub via: Option<NodeId>,
 }
 
 /// One replica.

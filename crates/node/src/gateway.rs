@@ -96,6 +96,8 @@ pub(crate) struct Gateway {
     /// How large partitions are, as far as the catalog's leader has asked.
     pub(crate) surveys: crate::resize::Surveys,
     pub(crate) counters: Counters,
+    /// How many messages were published here in this life.
+    pub(crate) published: u64,
     pub(crate) stats: stats::Stats,
     pub(crate) pause: Option<client::Pause>,
     /// What CONFIG SET has changed.

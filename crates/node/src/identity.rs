@@ -216,9 +216,7 @@ impl Node {
         if deaf || !self.seldom(now, from) {
             return; // Release 0.1 has no ear for it.
         }
-        // Early: what was promised to us does not depend on our own disk.
-        let content = Content::Disowned { disk: packet.disk, life: packet.life };
-        out.send_early(from, self.packet(content));
+        self.send_disowned(from, (packet.disk, packet.life), out);
     }
 
     /// Whether a node that is not heard is to be told so again.

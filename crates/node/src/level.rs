@@ -23,6 +23,7 @@
 //! | 7 | an operator says who is to lead |
 //! | 8 | witnesses |
 //! | 9 | splits, merges and placings that leave more than 64 bytes after AT |
+//! | 10 | packets go around a link that is cut |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -38,7 +39,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 9;
+pub const LEVEL: u16 = 10;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -134,6 +135,8 @@ pub(crate) const SETTINGS: (u16, &str) = (1, "CONFIG SET of notify-keyspace-even
 pub(crate) const FUNCTIONS: (u16, &str) = (1, "FUNCTION");
 /// And cuts that leave many bounds or names.
 pub(crate) const PLACES: u16 = 9;
+/// And packets that others pass on.
+pub(crate) const DETOURS: u16 = 10;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
@@ -150,7 +153,8 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Compare { .. } | Content::Sum { .. } | Content::Diverged { .. } => true,
         Content::Disowned { .. } | Content::Standing(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
-        Content::Gossip(_) => true,
+        Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
+        Content::Published { .. } => true,
         _ => packet.vouched > Position(0),
     }
 }

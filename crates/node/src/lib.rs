@@ -16,6 +16,7 @@
 //! | `resize`, `heat` | ranges that split and merge by themselves; which partitions and keys are asked most |
 //! | `nodes`, `invitation` | nodes that come and go: the register followed; how a newcomer begins |
 //! | `liveness` | who answers, by the gossip of all |
+//! | `detour` | around a link that is cut |
 //! | `peers` | who is alive, for groups without anything to do |
 //! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node; or as an operator says |
 //! | `census` | what is known of all groups without a look at each |
@@ -62,6 +63,7 @@ mod clocks;
 mod compare;
 pub mod contract;
 mod damage;
+mod detour;
 mod evidence;
 mod expiry;
 mod gateway;

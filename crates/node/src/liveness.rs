@@ -24,13 +24,13 @@ use protocol::{Effects, Input, Protocol};
 use stdx::{Duration, Instant, NodeId, NodeSet, Now};
 
 /// Between two probes, in heartbeats: with them SWIM finds out who has crashed about as soon as silence would tell.
-const PERIOD: u32 = 4;
+pub(crate) const PERIOD: u32 = 4;
 
 /// What is known of who answers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Liveness {
     /// None before the first feature level.
-    core: Option<Box<Gossip>>,
+    pub(crate) core: Option<Box<Gossip>>,
     effects: Scratch<Gossip>,
     /// Who is doubted or given up, and since when.
     doubted: BTreeMap<NodeId, Instant>,
@@ -89,7 +89,9 @@ impl Node {
         let seen: Vec<Output> = drained.early_outputs.by_ref().collect();
         drop(drained);
         for (to, message) in said {
-            self.alive.told(now, to);
+            if self.via(to).is_none() {
+                self.alive.told(now, to); // Else it is lost, most likely.
+            }
             out.send_early(to, self.packet(Content::Gossip(message))); // The core argued for it.
         }
         for output in seen {
@@ -127,9 +129,12 @@ impl Node {
     }
 
     /// Whether neither this node nor any that it can ask hears another. Only SWIM asks: to a listener a node that is
-    /// cut off from it alone looks the same.
+    /// cut off from it alone looks the same. Nobody asks one that was only invited, and may never come.
     pub(crate) fn is_down(&self, node: NodeId) -> bool {
-        self.config.detector == Detector::Swim && self.alive.is_silent(node) && self.is_dead(node)
+        let is_dead = self.config.detector == Detector::Swim && self.is_dead(node);
+        let is_invited =
+            || self.cluster.nodes.get(node).is_some_and(|it| it.standing == Belongs::Invited);
+        self.alive.is_silent(node) && (is_dead || is_invited())
     }
 
     /// Whether gossip has given a node up.

@@ -184,8 +184,30 @@ pub enum Content {
         /// The message.
         message: Bytes,
     },
+    /// The same since there are detours, on which one may overtake another.
+    Published {
+        /// How many the sender has published in this life, with this one.
+        number: u64,
+        /// Whether to a sharded channel.
+        sharded: bool,
+        /// The channel.
+        channel: Bytes,
+        /// The message.
+        message: Bytes,
+    },
     /// Who answers (`liveness`).
     Gossip(gossip::Packet),
+    /// A packet on its way around a link that is cut (`detour`).
+    Relayed {
+        /// Whose it is.
+        from: NodeId,
+        /// For whom.
+        to: NodeId,
+        /// A [`Packet`].
+        wrapped: Bytes,
+    },
+    /// Nothing of the receiver comes over its link to the sender: it is to answer the way that this came.
+    Unheard,
     /// From the catalog's leader: keys over quorums change hands.
     Hand {
         /// The epoch that began the stage.
@@ -235,7 +257,10 @@ wire_enum!(Content, version 1 {
     51 => Nodes(nodes),
     52 => Holds { version, held },
     60 => Publish { sharded, channel, message },
+    61 => Published { number, sharded, channel, message },
     70 => Gossip(packet),
+    71 => Relayed { from, to, wrapped },
+    72 => Unheard,
 });
 
 /// What a node writes to its log.

@@ -9,6 +9,7 @@ use crate::api::{Neighbours, Output};
 use crate::catalog::{CATALOG_GROUP, Change, NodeChange, Nodes, Registered, Standing};
 use crate::gateway::Owner;
 use crate::message::{Content, Record};
+use crate::progress::Held;
 use crate::proposal::Operation;
 use crate::state::{Node, Timer};
 use core::cmp::Ordering;
@@ -24,6 +25,17 @@ impl Node {
         if self.catalog().register().version() > self.cluster.nodes.version() {
             self.meet_nodes(now, self.catalog().register().clone(), out);
         }
+    }
+
+    /// Another says what it holds, and which register it knows.
+    pub(crate) fn hear_holds(
+        &mut self,
+        from: NodeId,
+        (version, held): (u64, Held),
+        out: &mut Effects<Node>,
+    ) {
+        self.leaders.held.insert(from, held);
+        self.introduce(from, version, out);
     }
 
     /// Another says which register it knows. Who leads the catalog may have joined while that node was away: it would

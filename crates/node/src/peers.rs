@@ -55,11 +55,15 @@ pub(crate) struct Peers(BTreeMap<NodeId, Peer>);
 struct Peer {
     ear: Ear,
     silent: bool,
+    /// When anything last came over its own link (`detour`).
+    came: Instant,
     /// When anything last left for it, and when [`ALIVE`] did.
     told: Instant,
     said: Option<Instant>,
     /// The feature level that it said in its present life; 0 if it said none.
     level: u16,
+    /// The number of the last message that was published there in that life, and told here.
+    published: u64,
     /// By then its probation is over (`identity`).
     probation: Instant,
 }
@@ -74,7 +78,17 @@ impl Peer {
             }
         };
         let ear = Ear::new(now.mono, &detector, interval);
-        Peer { ear, silent: false, told: Instant(0), said: None, level: 0, probation: Instant(0) }
+        let never = Instant(0);
+        Peer {
+            ear,
+            silent: false,
+            came: never,
+            told: never,
+            said: None,
+            level: 0,
+            published: 0,
+            probation: never,
+        }
     }
 
     /// A packet has come. From one that leads here there is one in each interval at least, so a longer pause says how
@@ -106,7 +120,7 @@ impl Peers {
             let silence = now.mono.since(peer.ear.heard());
             let weighed = if leads(*node) { silence } else { silence / often };
             let suspicion = peer.ear.level(peer.ear.heard() + weighed);
-            PeerStatus { node: *node, suspicion, silence }
+            PeerStatus { node: *node, suspicion, silence, via: None }
         })
     }
 
@@ -140,6 +154,17 @@ impl Peers {
         self.0.get(&node).is_some_and(|peer| now.mono.since(peer.ear.heard()) < within)
     }
 
+    /// Whether a peer has published this after all that was told of it.
+    pub(crate) fn is_published_later(&mut self, node: NodeId, number: u64) -> bool {
+        let peer = self.0.get_mut(&node).filter(|peer| peer.published < number);
+        peer.map(|peer| peer.published = number).is_some()
+    }
+
+    /// When anything of a peer last came that nobody had passed on.
+    pub(crate) fn came_directly(&self, node: NodeId) -> Instant {
+        self.0.get(&node).map_or(Instant(0), |peer| peer.came)
+    }
+
     /// For how long nothing was heard of a peer; of one that never was, since this was first asked.
     pub(crate) fn silence(&mut self, now: Now, node: NodeId, config: &Config) -> Duration {
         let never = || Peer { silent: true, ..Peer::new(now, config) };
@@ -167,11 +192,11 @@ impl Peers {
 }
 
 impl Node {
-    /// A packet of `from` was admitted; `before` is the life that was known of it until then.
+    /// A packet of `from` was admitted, which `by` has handed over; `before` is the life that was known until then.
     pub(crate) fn hear(
         &mut self,
         now: Now,
-        from: NodeId,
+        (from, by): (NodeId, NodeId),
         (before, life): (Option<u64>, u64),
         out: &mut Effects<Node>,
     ) {
@@ -179,12 +204,15 @@ impl Node {
         let peer = self.alive.0.entry(from).or_insert_with(|| Peer::new(now, &self.config));
         let leads = || self.census.led_by(from).next().is_some();
         peer.hear(now.mono, self.config.heartbeat, leads);
+        if by == from {
+            peer.came = now.mono;
+        }
         if core::mem::take(&mut peer.silent) {
             peer.said = None; // It may have missed this node too, and rest without it.
         }
         if reborn {
             // Perhaps with an older binary; and whatever it led, it leads no more.
-            (peer.level, peer.said) = (0, None);
+            (peer.level, peer.said, peer.published) = (0, None, 0);
             peer.probation = crate::identity::probation(now, life, &self.config);
             self.forget_sums(from);
             self.rates.forget(from);
@@ -200,14 +228,14 @@ impl Node {
         self.tell(now, (self.identity.node, node), |peer| Request::PeerUp { peer }, out);
     }
 
-    /// The peer understands what release 0.1 does not.
+    /// The peer understands what release 0.1 does not, if `word` is a level.
     pub(crate) fn hear_alive(
         &mut self,
         now: Now,
-        (from, level): (NodeId, u16),
+        (from, word): (NodeId, GroupId),
         out: &mut Effects<Node>,
     ) {
-        if self.config.level > 0 {
+        if let Some(level) = crate::level::heard(word).filter(|_| self.config.level > 0) {
             let peer = self.alive.0.entry(from).or_insert_with(|| Peer::new(now, &self.config));
             peer.level = level;
             self.raise_level(now, out);
@@ -262,8 +290,12 @@ impl Node {
         for (_, node) in silent {
             self.alive.0.get_mut(&node).expect("just seen").silent = true;
             self.tell(now, (node, node), |peer| Request::PeerDown { peer }, out);
+            if self.is_dead(node) {
+                self.given_up(now, node, out); // Gossip said so while it was still heard.
+            }
         }
         self.miss_the_dead(now, out);
+        self.renew_detours(now, out);
         self.dismiss_absent(now, out);
         self.vouch(now, out);
         self.listen_until(next);
@@ -286,7 +318,8 @@ impl Node {
 
     /// How the other nodes are heard.
     pub(crate) fn peers_heard(&self, now: Now) -> impl Iterator<Item = PeerStatus> {
-        self.alive.status((now, self.often()), |node| self.leads_here(node))
+        let heard = self.alive.status((now, self.often()), |node| self.leads_here(node));
+        heard.map(|peer| PeerStatus { via: self.via(peer.node), ..peer })
     }
 
     /// In how many intervals each node says at least once to each other that it lives.

@@ -86,6 +86,7 @@ pub(crate) fn rebuild(
         hints: BTreeMap::new(),
         alive: Default::default(),
         liveness: Default::default(),
+        detours: Default::default(),
         clocks: Default::default(),
         rates: Default::default(),
         leaders: Default::default(),

@@ -56,6 +56,7 @@ pub struct Node {
     /// Who is heard here, and who answers anybody.
     pub(crate) alive: crate::peers::Peers,
     pub(crate) liveness: crate::liveness::Liveness,
+    pub(crate) detours: crate::detour::Detours,
     pub(crate) leaders: Leaders,
     pub(crate) leisure: crate::groups::Leisure,
     pub(crate) clocks: crate::clocks::Clocks,

@@ -34,7 +34,7 @@ impl Protocol for Node {
         self.steps += 1;
         self.leisure.note(now, &input);
         match input {
-            Input::Message { from, message } => self.packet_from(now, from, message, out),
+            Input::Message { from, message } => self.packet_from(now, (from, from), message, out),
             Input::Request(Request::Open { conn, address }) => self.open(now, conn, address),
             Input::Request(Request::Commands { conn, commands }) => self.commands(conn, commands),
             Input::Request(Request::Written { conn }) => self.written(conn),
@@ -61,6 +61,10 @@ impl Protocol for Node {
             self.ask_reads(now, out);
             self.follow_up(now, out);
         }
+    }
+
+    fn route(&self, to: NodeId, packet: &mut Packet) -> NodeId {
+        self.first_hop(to, packet)
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -117,18 +121,31 @@ impl Node {
         }
     }
 
-    fn packet_from(&mut self, now: Now, from: NodeId, packet: Packet, out: &mut Effects<Node>) {
+    /// `by` has handed it over: its sender, or who has passed it on.
+    fn packet_from(
+        &mut self,
+        now: Now,
+        (from, by): (NodeId, NodeId),
+        packet: Packet,
+        out: &mut Effects<Node>,
+    ) {
         if from != self.identity.node {
             let before = self.peers.get(&from).map(|known| known.identity.life);
             if !self.admit(now, from, &packet, out) {
                 return;
             }
-            self.hear(now, from, (before, packet.life), out);
+            self.hear(now, (from, by), (before, packet.life), out);
         }
-        self.admitted(now, from, packet, out);
+        self.admitted(now, (from, by), packet, out);
     }
 
-    fn admitted(&mut self, now: Now, from: NodeId, packet: Packet, out: &mut Effects<Node>) {
+    fn admitted(
+        &mut self,
+        now: Now,
+        (from, by): (NodeId, NodeId),
+        packet: Packet,
+        out: &mut Effects<Node>,
+    ) {
         match packet.content {
             Content::Raft { group, from: sender, to, message } => {
                 self.consensus(now, from, (group, sender, to, message), out);
@@ -154,11 +171,14 @@ impl Node {
             Content::Compare { group, index } => self.compare_at(group, (index, from), out),
             Content::Sum { group, index, sum } => self.summed(now, group, (from, index, sum), out),
             Content::Diverged { group, index } => {
-                let led = self.groups.get(&group).and_then(|group| group.leader_node());
-                if led == Some(from) {
-                    self.quarantine(now, group, index, out);
+                self.hear_diverged(now, from, (group, index), out);
+            }
+            Content::Relayed { from: first, to, wrapped } => {
+                if let Some(packet) = self.relayed(from, (first, to, wrapped), out) {
+                    self.packet_from(now, (first, from), packet, out);
                 }
             }
+            Content::Unheard => self.hear_unheard(now, (from, by), out),
             // What a node says to itself, another cannot say for it.
             Content::ChunkDurable { group } if from == self.identity.node => {
                 self.chunk_durable(now, group, out);
@@ -166,32 +186,38 @@ impl Node {
             Content::Loaded { group, ticket } if from == self.identity.node => {
                 self.loaded(now, group, ticket, out);
             }
-            Content::Publish { sharded, channel, message } => {
-                self.hear_published(sharded, &channel, &message);
-            }
-            Content::Holds { version, held } => {
-                self.leaders.held.insert(from, held);
-                self.introduce(from, version, out);
-            }
-            Content::Nodes(register) => self.meet_nodes(now, register, out),
-            Content::Gossip(message) => self.hear_gossip(now, from, message, out),
-            Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Synced if from == self.identity.node => self.leaders.pulse.returned(now),
             Content::Applying { group } if from == self.identity.node => {
                 self.go_on(now, group, out);
             }
-            Content::Applying { group } => {
-                if let Some(level) = crate::level::heard(group) {
-                    self.hear_alive(now, (from, level), out);
-                }
-            }
-            Content::Dismissed { disk } => {
-                if disk == self.identity.disk {
-                    self.dismissed(out);
-                }
-            }
-            Content::Disowned { disk, life } => self.hear_disowned(from, (disk, life), out),
             Content::ChunkDurable { .. } | Content::Loaded { .. } | Content::Synced => {}
+            Content::Publish { sharded, channel, message } => {
+                self.hear_published(sharded, &channel, &message);
+            }
+            Content::Published { number, sharded, channel, message } => {
+                self.hear_in_order((from, number), (sharded, &channel, &message));
+            }
+            Content::Holds { version, held } => self.hear_holds(from, (version, held), out),
+            Content::Nodes(register) => self.meet_nodes(now, register, out),
+            Content::Gossip(message) => self.hear_gossip(now, from, message, out),
+            Content::Standing(standing) => self.hear_standing(now, from, standing),
+            Content::Applying { group } => self.hear_alive(now, (from, group), out),
+            Content::Dismissed { disk } if disk == self.identity.disk => self.dismissed(out),
+            Content::Dismissed { .. } => {}
+            Content::Disowned { disk, life } => self.hear_disowned(from, (disk, life), out),
+        }
+    }
+
+    /// Only its leader tells a replica that it differs.
+    fn hear_diverged(
+        &mut self,
+        now: Now,
+        from: NodeId,
+        (group, index): (GroupId, u64),
+        out: &mut Effects<Node>,
+    ) {
+        if self.groups.get(&group).and_then(|group| group.leader_node()) == Some(from) {
+            self.quarantine(now, group, index, out);
         }
     }
 

@@ -17,6 +17,7 @@ mod clients;
 mod cluster;
 mod commands;
 mod compare;
+mod detours;
 mod disks;
 mod etcd;
 mod evidence;

@@ -217,11 +217,7 @@ impl<P: Protocol> Host<P> {
     /// Early effects leave; stamped ones join the queue in order of emission.
     fn hand_out(&mut self, actions: &mut VecDeque<Action<P>>) {
         for (to, message) in self.effects.early_sends.drain(..) {
-            if to == self.me {
-                self.inputs.push_back(Input::Message { from: to, message });
-            } else {
-                actions.push_back(Action::Send { to, message });
-            }
+            Self::post((self.me, &self.core), (to, message), &mut self.inputs, actions);
         }
         actions.extend(self.effects.early_outputs.drain(..).map(Action::Output));
         // Planted: a batch that wrote nothing does not wait for the sync of the batch before it.
@@ -232,7 +228,7 @@ impl<P: Protocol> Host<P> {
         let before = self.held.len();
         for (stamp, held) in sends.chain(outputs).chain(release) {
             if overtaking {
-                Self::leave(self.me, held, &mut self.inputs, actions);
+                Self::leave((self.me, &self.core), held, &mut self.inputs, actions);
             } else if before < HELD || !matches!(held, Held::Send(to, _) if to != self.me) {
                 self.held.push_back((stamp, held));
             }
@@ -243,17 +239,29 @@ impl<P: Protocol> Host<P> {
         }
     }
 
+    #[inline]
+    fn post(
+        (me, core): (NodeId, &P),
+        (to, mut message): (NodeId, P::Message),
+        inputs: &mut VecDeque<Input<P>>,
+        actions: &mut VecDeque<Action<P>>,
+    ) {
+        if to == me {
+            return inputs.push_back(Input::Message { from: to, message });
+        }
+        let to = core.route(to, &mut message);
+        assert_ne!(to, me, "a way that leads back");
+        actions.push_back(Action::Send { to, message });
+    }
+
     fn leave(
-        me: NodeId,
+        sender: (NodeId, &P),
         held: Held<P>,
         inputs: &mut VecDeque<Input<P>>,
         actions: &mut VecDeque<Action<P>>,
     ) {
         match held {
-            Held::Send(to, message) if to == me => {
-                inputs.push_back(Input::Message { from: to, message });
-            }
-            Held::Send(to, message) => actions.push_back(Action::Send { to, message }),
+            Held::Send(to, message) => Self::post(sender, (to, message), inputs, actions),
             Held::Output(output) => actions.push_back(Action::Output(output)),
             Held::Release(before) => actions.push_back(Action::Release(before)),
         }
@@ -262,7 +270,7 @@ impl<P: Protocol> Host<P> {
     fn let_go(&mut self, actions: &mut VecDeque<Action<P>>) {
         while self.held.front().is_some_and(|(stamp, _)| *stamp <= self.durable) {
             let (_, held) = self.held.pop_front().expect("looked at it");
-            Self::leave(self.me, held, &mut self.inputs, actions);
+            Self::leave((self.me, &self.core), held, &mut self.inputs, actions);
         }
     }
 

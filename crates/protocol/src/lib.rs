@@ -60,6 +60,12 @@ pub trait Protocol: Sized + Clone {
     /// that gathers nothing leaves it out.
     fn end_turn(&mut self, _now: Now, _out: &mut Effects<Self>) {}
 
+    /// A message for `to` leaves now: to whom it is given. A core that goes around a link names who passes it on, and
+    /// wraps the message. Asked last, so that what has waited for the disk takes the way that is open then.
+    fn route(&self, to: NodeId, _message: &mut Self::Message) -> NodeId {
+        to
+    }
+
     /// When this core next wants [`Input::Deadline`], if at all.
     fn deadline(&self) -> Option<Instant>;
 

@@ -1,6 +1,7 @@
 //! What a node tells its operator, as lines of the log.
 
 use node::Event;
+use stdx::NodeId;
 use tracing::{error, info, warn};
 
 /// Says what happened to whoever reads the log.
@@ -18,6 +19,7 @@ pub(crate) fn report(event: Event) {
             info!(keyspace, index, bytes, received, "snapshot");
         }
         Event::PeerRefused { peer, reason } => error!(%peer, reason, "peer refused"),
+        Event::Detour { peer, via } => detour(peer, via),
         Event::MessageDamaged { peer, keyspace, reason } => {
             error!(%peer, keyspace, reason, "damaged on its way: dropped");
         }
@@ -71,5 +73,14 @@ pub(crate) fn report(event: Event) {
         Event::Damaged { keyspace, place } => {
             error!(keyspace, place, "damaged: replica not served");
         }
+    }
+}
+
+fn detour(peer: NodeId, via: Option<NodeId>) {
+    match via {
+        Some(via) => {
+            warn!(%peer, %via, "it answers others, not this node: going by way of another; see to the network");
+        }
+        None => info!(%peer, "no detour any more"),
     }
 }

@@ -156,11 +156,15 @@ fn replicas(registry: &mut Registry, replicas: &[ReplicaStatus]) {
 
 fn heard(registry: &mut Registry, peers: &[PeerStatus]) {
     let suspicion = Family::<ByPeer, Gauge<f64, AtomicU64>>::default();
+    let detour = Family::<ByPeer, Gauge<i64>>::default();
     for peer in peers {
-        suspicion.get_or_create(&ByPeer { peer: peer.node.0 }).set(peer.suspicion);
+        let label = ByPeer { peer: peer.node.0 };
+        suspicion.get_or_create(&label).set(peer.suspicion);
+        detour.get_or_create(&label).set(i64::from(peer.via.is_some()));
     }
     let help = "How suspect the peer is: phi, or with the fixed timeout its silence in timeouts";
     registry.register("atoll_peer_suspicion", help, suspicion);
+    registry.register("atoll_peer_detour", "1 while the peer is reached by way of another", detour);
 }
 
 fn links(registry: &mut Registry, peers: &[PeerMetrics]) {

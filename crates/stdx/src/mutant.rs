@@ -351,6 +351,14 @@ pub enum Mutant {
     FreezeSeesLater,
     /// raft: a learner that has forgotten its leader asks nobody.
     LearnerWaitsInSilence,
+    /// node: what was published is told although something later was.
+    PublishOutOfOrder,
+    /// node: a detour is kept when the link works again.
+    KeepDetour,
+    /// node: a link that is full is taken for one that is cut.
+    DetourWhenFull,
+    /// node: all is sent over a link that is known to be cut.
+    NoDetour,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

@@ -1,8 +1,10 @@
 //! Makes nodes for the world, as the server does by [`node::start`].
 
 use crate::describe::describe;
+use crate::dying::Dying;
 use crate::shadow::Shadow;
 use node::{Config, Content, Event, Group, GroupId, Invitation, Node, Packet, Record};
+use sim::disk::Crash;
 use sim::{Boot, BootFailed, Booted, Start};
 use std::collections::BTreeMap;
 use stdx::{Bytes, NodeId, Planted, Prng};
@@ -17,6 +19,9 @@ pub(crate) struct NodeBoot {
     pub(crate) segment_bytes: u64,
     /// A node's first life is that of an older version, which speaks no feature level.
     pub(crate) upgrades: bool,
+    /// Whether nodes may crash while they start, and who has, once for each time.
+    pub(crate) crashes: bool,
+    pub(crate) crashed: Vec<NodeId>,
     /// Of nodes that do not found the cluster: none starts before it is invited.
     pub(crate) invitations: BTreeMap<NodeId, Invitation>,
     /// What each node's log says of each group.
@@ -41,12 +46,37 @@ impl NodeBoot {
         let planted: Planted = self.config.planted;
         LogConfig { segment_bytes: self.segment_bytes, planted, ..LogConfig::default() }
     }
+
+    /// Every fourth start gets some way, has told nobody anything, and crashes; and so may the next.
+    fn false_starts(&mut self, start: &mut Start, config: &Config) {
+        const CHANGES: u64 = 10;
+        let prng = &mut start.rng.fork(u64::MAX);
+        while self.crashes && prng.chance(1, 4) {
+            let disk = Dying { disk: &mut start.disk, left: prng.below(CHANGES) };
+            let rng = Prng::new(prng.next_u64());
+            if let Ok(opened) = Log::open(disk, self.log_config()) {
+                let engine = &mut |ask: Ask| Ok(Some(written(&ask)));
+                node::start(opened, config.clone(), start.now, rng, Some(engine), &mut |_, _| {})
+                    .ok();
+            }
+            let power = Crash::Power { torn_per_mille: 20 };
+            let crash = *prng.pick(&[Crash::Process, Crash::LoseAll, power, power]);
+            start.disk.crash_as(prng, crash);
+            self.crashed.push(start.node);
+        }
+    }
+}
+
+/// What an engine answers a start.
+fn written(ask: &Ask) -> Answer {
+    let Ask::Write { table, batch, .. } = *ask else { panic!("a start only writes: {ask:?}") };
+    Answer::Written { table, batch }
 }
 
 impl Boot for NodeBoot {
     type Core = Node;
 
-    fn boot(&mut self, start: Start) -> Result<Booted<Node>, BootFailed> {
+    fn boot(&mut self, mut start: Start) -> Result<Booted<Node>, BootFailed> {
         let mut config = Config { node: start.node, ..self.config.clone() };
         if self.upgrades && start.starts == 0 {
             config.level = 0;
@@ -59,6 +89,7 @@ impl Boot for NodeBoot {
             let (members, invitation) = (Vec::new(), Some(invitation.clone()));
             config = Config { node: NodeId(0), members, invitation, ..config };
         }
+        self.false_starts(&mut start, &config);
         // A start that failed has told nobody anything: it may be tried again as if it had never been.
         let before = start.disk.clone();
         let failed = |error: &dyn std::fmt::Display| BootFailed {
@@ -75,11 +106,9 @@ impl Boot for NodeBoot {
         let filled = self.filled.entry(start.node).or_default();
         filled.clear();
         let engine = &mut |ask: Ask| {
-            let Ask::Write { table, batch, .. } = ask else {
-                panic!("a start only writes: {ask:?}")
-            };
+            let answer = written(&ask);
             filled.push(ask);
-            Ok(Some(Answer::Written { table, batch }))
+            Ok(Some(answer))
         };
         let opened = node::start(opened, config, start.now, start.rng, Some(engine), witness);
         let mut opened = opened.map_err(|error| failed(&error))?;
@@ -98,6 +127,12 @@ impl Boot for NodeBoot {
     }
 
     fn damage(&self, packet: &mut Packet, prng: &mut Prng) -> bool {
+        if let Content::Relayed { wrapped, .. } = &mut packet.content {
+            let mut inner = wire::decode_all(wrapped).expect("only payloads are damaged");
+            let is_damaged = self.damage(&mut inner, prng);
+            *wrapped = wire::encode(&inner).into();
+            return is_damaged;
+        }
         let Content::Raft { message, .. } = &mut packet.content else { return false };
         let payload = match message {
             raft::Message::Append { entries, .. } => {

@@ -18,6 +18,11 @@ pub(crate) fn describe(content: &Content) -> String {
         Content::Answer { group, number, outcome, .. } => {
             format!("group {group}: answer to {number}: {}", became(outcome))
         }
+        Content::Relayed { from, to, wrapped } => {
+            let packet = wire::decode_all::<node::Packet>(wrapped);
+            let said = packet.map_or_else(|error| error.to_string(), |it| describe(&it.content));
+            format!("from node {from} for node {to}: {said}")
+        }
         other => short(format!("{other:?}")),
     }
 }
@@ -172,6 +177,10 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
             format!("{how} snapshot of {keyspace} up to entry {index}")
         }
         Event::PeerRefused { peer, reason } => format!("refuses node {peer}: {reason}"),
+        Event::Detour { peer, via: Some(via) } => {
+            format!("reaches node {peer} by way of node {via}")
+        }
+        Event::Detour { peer, via: None } => format!("takes no detour to node {peer} any more"),
         Event::TornTail { place } => format!("finds and cuts a torn write at {place}"),
         Event::Diverged { keyspace, index } => {
             format!("differs from a majority in {keyspace} at {index}")

@@ -68,6 +68,9 @@ impl Run<'_> {
             Told::ReplicaCreated { .. } => self.counters.add("replicas created", 1),
             Told::ReplicaDeleted { .. } => self.counters.add("replicas deleted", 1),
             Told::MessageDamaged { .. } => self.counters.add("damaged messages dropped", 1),
+            Told::Detour { via, .. } => {
+                self.counters.add("detours taken", u64::from(via.is_some()));
+            }
             Told::Clock { ahead_ms: Some(_) } => self.counters.add("clocks found wrong", 1),
             Told::Clock { ahead_ms: None } => self.counters.add("clocks found right again", 1),
             Told::Damaged { keyspace, place } => {

@@ -46,6 +46,7 @@ mod contracts;
 mod cuts;
 mod describe;
 pub mod detectors;
+mod dying;
 mod elements;
 mod engines;
 pub mod explore;

@@ -37,6 +37,7 @@ impl Pace {
             length: if steady { ms(60_000) } else { ms(5_000) },
             witness: options.witness,
             read_here: false,
+            stay_cut: Vec::new(),
         };
         Draw {
             setup,

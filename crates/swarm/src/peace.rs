@@ -3,13 +3,45 @@
 use crate::client::Probe;
 use crate::report::Verdict;
 use crate::run::{PEACE, Run, TICK};
-use crate::setup::Workload;
+use crate::setup::{Profile, Setup, Workload};
 use crate::workload::{Source, keys};
-use node::{CATALOG_GROUP, Catalog, Node};
+use node::{CATALOG_GROUP, Catalog, Detector, Node};
 use std::collections::{BTreeMap, BTreeSet};
-use stdx::NodeId;
+use stdx::{NodeId, Prng};
+
+/// In half of the clusters that can find a way around it, one link is cut for the peace: one way, or both. Not where
+/// nodes come and go: who passes packets on may leave, and a newcomer needs its own link to the catalog's leader.
+pub(crate) fn stay_cut(setup: &Setup, prng: &mut Prng) -> Vec<(NodeId, NodeId)> {
+    let nodes = setup.world.nodes;
+    let can = setup.node.detector == Detector::Swim && setup.node.members.len() as u64 == nodes;
+    if !can || setup.profile == Profile::Calm || prng.chance(1, 2) {
+        return Vec::new();
+    }
+    let one = prng.below(nodes);
+    let (one, other) = (NodeId(one + 1), NodeId((one + prng.range(1, nodes - 1)) % nodes + 1));
+    [(one, other), (other, one)][..1 + prng.index(2)].to_vec()
+}
 
 impl Run<'_> {
+    /// Ends all faults but [`Setup::stay_cut`]; those too, unless a third node lives and all know of detours.
+    pub(crate) fn make_peace(&mut self) {
+        self.world.calm();
+        let knows = |id: &NodeId| {
+            let core = self.world.core(*id).filter(|_| !self.world.is_put_back(*id));
+            core.is_some_and(|core| core.level() == node::LEVEL)
+        };
+        let living = self.living();
+        if living.len() < 3 || !living.iter().all(knows) {
+            return;
+        }
+        let matters = |(from, to): &&(NodeId, NodeId)| living.contains(from) && living.contains(to);
+        for (from, to) in self.plan.setup.stay_cut.iter().filter(matters) {
+            let alone = |node: &NodeId| [*node].into_iter().collect();
+            self.world.apply(&sim::Fault::OneWay(alone(from), alone(to)));
+            self.counters.add("links that stay cut", 1);
+        }
+    }
+
     /// Waits until every group has one leader that all its members know.
     pub(crate) fn settle(&mut self) -> Result<(), Verdict> {
         let end = self.world.now() + PEACE;
@@ -116,7 +148,9 @@ impl Run<'_> {
                 self.probe_in(client, TICK);
             }
         }
-        let end = self.world.now() + PEACE;
+        // Keys of several partitions are read one after the other, perhaps over a detour.
+        let keys = u32::try_from(self.other_keys().len()).expect("some thousands");
+        let end = self.world.now() + PEACE + TICK * keys;
         while self.world.now() < end {
             self.go(self.world.now() + TICK)?;
             if self.unanswered(first).is_none() {

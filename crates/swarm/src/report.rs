@@ -61,7 +61,7 @@ impl fmt::Display for Verdict {
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 /// What a campaign must have met at least once (architecture.md section 6).
-pub const REQUIRED: [&str; 17] = [
+pub const REQUIRED: [&str; 20] = [
     "elections",
     "leader changes under load",
     "uncommitted entries truncated",
@@ -79,6 +79,9 @@ pub const REQUIRED: [&str; 17] = [
     "replicas deleted",
     "splits and merges announced",
     "whole scans",
+    "starts that crashed",
+    "links that stay cut",
+    "detours taken",
 ];
 
 impl Counters {

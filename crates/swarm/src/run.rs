@@ -11,7 +11,7 @@ use crate::setup::{Options, Profile, Setup};
 use crate::shadow::Shadow;
 use crate::watch::Watch;
 use node::Node;
-use sim::{Event, SimDisk, Why, World};
+use sim::{Event, SimDisk, What, Why, World};
 use std::any::Any;
 use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
@@ -182,6 +182,9 @@ impl<'a> Run<'a> {
             config: setup.node.clone(),
             segment_bytes: setup.segment_bytes,
             upgrades: setup.profile == Profile::Upgrades,
+            // A copy of a disk that starts until its log has grown is not told from the disk.
+            crashes: !matches!(setup.profile, Profile::Calm | Profile::Restored),
+            crashed: Vec::new(),
             invitations: Default::default(),
             shadow: Shadow::default(),
             filled: Default::default(),
@@ -246,7 +249,7 @@ impl<'a> Run<'a> {
         }
         self.go(end)?;
         self.load = false;
-        self.world.calm();
+        self.make_peace();
         self.settle()?;
         self.probe()?;
         self.converge()
@@ -265,6 +268,11 @@ impl<'a> Run<'a> {
             Event::Token(token) => self.token(Token::unpack(token))?,
             Event::Up { node } => {
                 self.watch.restarted(node);
+                for node in std::mem::take(&mut self.world.boot_mut().crashed) {
+                    self.counters.add("starts that crashed", 1);
+                    self.world
+                        .record(Some(node), || What::Note("had crashed while it started".into()));
+                }
                 for (node, event) in std::mem::take(&mut self.world.boot_mut().events) {
                     self.told(node, &event)?;
                 }

@@ -205,6 +205,9 @@ pub struct Setup {
     pub witness: bool,
     /// Whether every second client sends READONLY first: replicas of its node answer what it reads.
     pub read_here: bool,
+    /// Links that are cut, from the first node to the second, when all else is healed: progress is demanded all the
+    /// same, if there is a way around them.
+    pub stay_cut: Vec<(NodeId, NodeId)>,
 }
 
 /// What a plan is made from.
@@ -267,7 +270,9 @@ impl Draw {
             // What was durable on a disk that is gone is durable no more.
             witness: options.witness && profile != Profile::Restored,
             read_here: reads.chance(1, 3),
+            stay_cut: Vec::new(),
         };
+        setup.stay_cut = crate::peace::stay_cut(&setup, &mut Prng::new(seed).fork(122));
         setup.node.replace_after = crate::joins::replace_after(seed, &setup);
         let leases = reads.chance(1, 3) || profile == Profile::Leases;
         setup.promise(seed, options, leases);

@@ -244,6 +244,10 @@ impl Search<'_> {
             self.attempt_again(&plan, self.again);
         }
         let mut plan = self.best.clone();
+        if !std::mem::take(&mut plan.setup.stay_cut).is_empty() {
+            self.attempt(plan);
+        }
+        let mut plan = self.best.clone();
         usual(&mut plan, WISHES);
         plan.setup.node.misses = (0, 1);
         plan.setup.node.tables = node::TablesConfig::default();
@@ -317,6 +321,8 @@ fn among(plan: &Plan, some: u64) -> Plan {
     let rename = |id: NodeId| names.get(&id).copied();
     plan.setup.world.nodes = names.len() as u64;
     plan.setup.node.members.truncate(names.len());
+    let link = |(from, to): &(NodeId, NodeId)| rename(*from).zip(rename(*to));
+    plan.setup.stay_cut = plan.setup.stay_cut.iter().filter_map(link).collect();
     let faults = plan.faults.iter();
     plan.faults = faults.filter_map(|(at, f)| Some((*at, f.renamed(&rename)?))).collect();
     plan

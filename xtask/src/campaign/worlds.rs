@@ -59,7 +59,11 @@ impl Worlds {
     pub(super) fn required(self) -> Vec<&'static str> {
         match self {
             Worlds::Drawn => REQUIRED.to_vec(),
-            Worlds::Members => [&REQUIRED[..], &MEMBERS].concat(),
+            Worlds::Members => {
+                // None does where nodes come and go.
+                let all = REQUIRED.into_iter().chain(MEMBERS);
+                all.filter(|name| *name != "links that stay cut").collect()
+            }
             Worlds::Witnesses => {
                 [&REQUIRED[..], &MEMBERS, &["elections won by a witness"]].concat()
             }

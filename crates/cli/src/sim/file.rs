@@ -62,6 +62,9 @@ struct RunLine {
     /// Whether every second client lets replicas of its node answer its reads.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     read_here: bool,
+    /// Links that are cut when all else is healed, from one node to another.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    stay_cut: Vec<(u64, u64)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -215,7 +218,17 @@ pub(crate) fn text(plan: &Plan, report: &Report) -> String {
 }
 
 fn setup(setup: &Setup) -> [Line; 5] {
-    let Setup { profile, workload, world, node, segment_bytes, length, witness, read_here } = setup;
+    let Setup {
+        profile,
+        workload,
+        world,
+        node,
+        segment_bytes,
+        length,
+        witness,
+        read_here,
+        stay_cut,
+    } = setup;
     let told = |what: fn(&Contract) -> bool| node.default_contract.as_ref().is_some_and(what);
     let NetConfig { delay, loss_ppm, duplicate_ppm, reorder_ppm, late_ppm } = world.net;
     let DiskConfig { sync, fail_ppm, restart } = world.disk;
@@ -227,6 +240,7 @@ fn setup(setup: &Setup) -> [Line; 5] {
             length: Span(*length),
             witness: *witness,
             read_here: *read_here,
+            stay_cut: stay_cut.iter().map(|(from, to)| (from.0, to.0)).collect(),
         }),
         Line::Network(Network {
             delay,
@@ -336,6 +350,12 @@ pub(crate) fn parse(text: &str) -> Result<Replay, String> {
                 "line {number}, column {column}: expected nodes from 1 to {nodes}"
             ));
         }
+    }
+    if !run.stay_cut.iter().all(|(from, to)| here(NodeId(*from)).and(here(NodeId(*to))).is_some()) {
+        let (number, line) =
+            (1..).zip(text.lines()).find(|(_, it)| it.contains("stay_cut")).unwrap_or((1, ""));
+        let (column, nodes) = (column(line, "\"stay_cut\""), nodes.count);
+        return Err(format!("line {number}, column {column}: expected nodes from 1 to {nodes}"));
     }
     let mut faults: Vec<_> = parts.faults.into_iter().map(|(_, what, at)| (at.0, what)).collect();
     faults.sort_by_key(|(at, _)| *at);
@@ -457,7 +477,8 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
     };
     let (profile, workload, length) = (run.profile.0, run.workload.0, run.length.0);
     let (segment_bytes, witness, read_here) = (disks.segment_bytes, run.witness, run.read_here);
-    Setup { profile, workload, world, node, segment_bytes, length, witness, read_here }
+    let stay_cut = run.stay_cut.iter().map(|(from, to)| (NodeId(*from), NodeId(*to))).collect();
+    Setup { profile, workload, world, node, segment_bytes, length, witness, read_here, stay_cut }
 }
 
 fn sizes((split_bytes, split_rate, merge_bytes): (u64, u64, u64)) -> node::Sizes {

@@ -135,7 +135,9 @@ impl Language for Words {
             0 => String::new(),
             news => format!("; news of {news}"),
         };
-        format!("{}{news}", shown.collect::<Vec<_>>().join(", "))
+        let ways: String =
+            core.detours().map(|(to, via)| format!("; {to} by way of {via}")).collect();
+        format!("{}{news}{ways}", shown.collect::<Vec<_>>().join(", "))
     }
 
     fn ignored(&self, core: &Gossip) -> Option<String> {

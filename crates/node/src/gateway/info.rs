@@ -145,7 +145,11 @@ impl Node {
         }
         for peer in self.peers_heard(now) {
             let (phi, silence) = (peer.suspicion, peer.silence.as_millis());
-            row(&format!("peer_{}", peer.node), &format!("suspicion={phi:.2},silent_ms={silence}"));
+            let via = peer.via.map_or(String::new(), |via| format!(",via={via}"));
+            row(
+                &format!("peer_{}", peer.node),
+                &format!("suspicion={phi:.2},silent_ms={silence}{via}"),
+            );
         }
         for group in self.groups.values() {
             let (heard, of, needs) = group.quorum(now);

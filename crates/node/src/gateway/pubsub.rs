@@ -11,7 +11,7 @@ use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Spec;
 use protocol::Effects;
-use stdx::Bytes;
+use stdx::{Bytes, Mutant, NodeId};
 use wire::resp::{Args, Reply, Version};
 
 /// A listener that has so many bytes to read is closed, as by Redis' usual limit.
@@ -200,11 +200,17 @@ impl Node {
         message: &Bytes,
         out: &mut Effects<Node>,
     ) -> usize {
+        self.gateway.published += 1;
+        let number = self.gateway.published;
         // All of them understand it: the command waits for its feature level.
         for node in self.cluster.nodes.others(self.identity.node) {
             let (channel, message) = (channel.clone(), message.clone());
+            let content = match self.level >= crate::level::DETOURS {
+                true => Content::Published { number, sharded, channel, message },
+                false => Content::Publish { sharded, channel, message },
+            };
             // Early: a message that was told to some is promised to nobody.
-            out.send_early(node, self.packet(Content::Publish { sharded, channel, message }));
+            out.send_early(node, self.packet(content));
         }
         self.hear_published(sharded, channel, message)
     }
@@ -234,6 +240,18 @@ impl Node {
     ) -> usize {
         let kind = if sharded { Kind::Shard } else { Kind::Channel };
         self.gateway.deliver(kind, channel, message)
+    }
+
+    /// The same, of a peer that numbers them. What was overtaken on a detour is lost, and order kept.
+    pub(crate) fn hear_in_order(
+        &mut self,
+        (from, number): (NodeId, u64),
+        (sharded, channel, message): (bool, &Bytes, &Bytes),
+    ) {
+        let any = self.config.planted.is(Mutant::PublishOutOfOrder);
+        if self.alive.is_published_later(from, number) || any {
+            self.hear_published(sharded, channel, message);
+        }
     }
 
     /// Closes the listeners that were found too slow.

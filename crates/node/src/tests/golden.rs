@@ -301,6 +301,17 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("take", hand(Question::Take { after: 7, piece })),
         ("forget", hand(Question::Forget(Position(3)))),
         ("handed", Content::Handed { ticket: 8, given: Some(given) }),
+        ("relayed", Content::Relayed { from: NodeId(2), to: NodeId(3), wrapped: bytes("packet") }),
+        ("unheard", Content::Unheard),
+        (
+            "published",
+            Content::Published {
+                number: 300,
+                sharded: false,
+                channel: bytes("c"),
+                message: bytes("m"),
+            },
+        ),
     ]
 }
 

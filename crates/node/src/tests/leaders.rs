@@ -27,6 +27,9 @@ pub(super) struct Cluster {
     pub(super) sides: Vec<BTreeSet<NodeId>>,
     /// Links that carry nothing, in this direction.
     pub(super) cut: Vec<(NodeId, NodeId)>,
+    /// A link that takes so many milliseconds, and what is on it with when it arrives.
+    pub(super) slow: Option<((NodeId, NodeId), u64)>,
+    late: VecDeque<(u64, (NodeId, NodeId, Packet))>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
     /// The newest reply of any node, as it was sent.
@@ -52,6 +55,8 @@ impl Cluster {
             asked: 0,
             sides: Vec::new(),
             cut: Vec::new(),
+            slow: None,
+            late: VecDeque::new(),
             heard: vec![String::new(); size],
             last: Vec::new(),
             messages: 0,
@@ -84,11 +89,25 @@ impl Cluster {
         self.mail.retain(|(from, to, _)| ![from.0, to.0].contains(&(n as u64 + 1)));
     }
 
+    /// What arrives now.
+    fn arrivals(&mut self) -> VecDeque<(NodeId, NodeId, Packet)> {
+        let mut mail = core::mem::take(&mut self.mail);
+        if let Some((link, takes)) = self.slow {
+            let held;
+            (held, mail) = mail.into_iter().partition(|(from, to, _)| (*from, *to) == link);
+            self.late.extend(held.into_iter().map(|it| (self.now + takes, it)));
+        }
+        while let Some((_, it)) = self.late.pop_front_if(|(at, _)| *at <= self.now) {
+            mail.push_back(it);
+        }
+        mail
+    }
+
     /// A millisecond passes.
     fn turn(&mut self) {
         self.now += 1;
         let now = self.time();
-        for (from, to, packet) in core::mem::take(&mut self.mail) {
+        for (from, to, packet) in self.arrivals() {
             let mut sides = self.sides.iter().filter(|side| side.contains(&from)).peekable();
             let is_apart = sides.peek().is_some() && !sides.any(|side| side.contains(&to));
             if is_apart || self.cut.contains(&(from, to)) {
@@ -382,12 +401,15 @@ impl Cluster {
     }
 }
 
-/// Elections in the third minute in which node 5 reaches node 1 only.
+/// Elections in the third minute in which node 5 reaches node 1 only, and there are no detours.
 fn beside_an_outsider(bug: Planted) -> u64 {
     let members: Vec<Member> =
         (1..=5).map(|n| Member { node: NodeId(n), address: address(n) }).collect();
-    let mut cluster =
-        Cluster::new(5, move |n| Config { members: members.clone(), ..planted(bug)(n) });
+    let mut cluster = Cluster::new(5, move |n| Config {
+        members: members.clone(),
+        level: crate::level::DETOURS - 1,
+        ..planted(bug)(n)
+    });
     cluster.run(0, "KEYSPACE CREATE k REPLICATION raft N=5 PARTITIONS 16");
     cluster.pass(10 * SECOND);
     cluster.sides = vec![(1..=4).map(NodeId).collect(), [1, 5].map(NodeId).into()];

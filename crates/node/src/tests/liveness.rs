@@ -6,7 +6,11 @@ use super::*;
 use crate::{Content, Detector};
 use stdx::Mutant;
 
-fn cluster(nodes: u64, detector: Detector, planted: Planted) -> Cluster {
+pub(super) fn cluster(nodes: u64, detector: Detector, planted: Planted) -> Cluster {
+    at_level(crate::LEVEL, nodes, detector, planted)
+}
+
+fn at_level(level: u16, nodes: u64, detector: Detector, planted: Planted) -> Cluster {
     let member = |n: u64| Member { node: NodeId(n), address: address(n) };
     let members: Vec<Member> = (1..=nodes).map(member).collect();
     let members = move || members.clone();
@@ -14,6 +18,7 @@ fn cluster(nodes: u64, detector: Detector, planted: Planted) -> Cluster {
         members: members(),
         detector,
         planted,
+        level,
         misses: (0, 1),
         ..config(n)
     });
@@ -56,13 +61,14 @@ fn a_death_that_is_never_confirmed_is_seen_by_this_test() {
     assert_eq!(dead(&cluster, 4, 5), Some(vec![]));
 }
 
-fn id(n: usize) -> NodeId {
+pub(super) fn id(n: usize) -> NodeId {
     NodeId(n as u64 + 1)
 }
 
 /// What the client of a follower hears whose quiet leader hears no follower, but is heard, and answers other nodes.
+/// Without detours, which would give it its ears back.
 fn beside_a_deaf_leader(planted: Planted) -> String {
-    let mut cluster = cluster(5, Detector::Swim, planted);
+    let mut cluster = at_level(crate::level::DETOURS - 1, 5, Detector::Swim, planted);
     cluster.run(0, "KEYSPACE CREATE few REPLICATION raft N=3");
     cluster.pass(10_000);
     let (group, leader) = cluster.leaders().pop_last().expect("groups are led");
@@ -81,8 +87,8 @@ fn a_quiet_leader_that_hears_no_follower_is_replaced() {
 }
 
 /// Whether some node takes writes again under a cut that lasts, and goes on doing so under one leader.
-fn serves_despite(cut: &[(NodeId, NodeId)]) -> bool {
-    let mut cluster = cluster(3, Detector::Swim, Planted::NONE);
+fn serves_despite(level: u16, cut: &[(NodeId, NodeId)]) -> bool {
+    let mut cluster = at_level(level, 3, Detector::Swim, Planted::NONE);
     cluster.cut = cut.to_vec();
     let mut write_for = |seconds: usize| {
         cluster.heard.fill(String::new());
@@ -97,8 +103,8 @@ fn serves_despite(cut: &[(NodeId, NodeId)]) -> bool {
     write_for(8) == (true, leader)
 }
 
-/// The swarm heals all before it asks for progress. Here links stay cut, in one direction or both: in every way that
-/// leaves two of three nodes their link.
+/// The swarm leaves one link cut at most when it asks for progress. Here links stay cut, in one direction or both:
+/// in every way that leaves two of three nodes their link.
 #[test]
 fn a_majority_is_served_whichever_other_links_stay_cut() {
     let links =
@@ -107,9 +113,11 @@ fn a_majority_is_served_whichever_other_links_stay_cut() {
     for cut in cuts {
         let cut: Vec<_> =
             (0..6).filter(|link| cut >> link & 1 == 1).map(|link| links[link]).collect();
-        assert!(serves_despite(&cut), "{cut:?}");
+        for level in [crate::level::DETOURS - 1, crate::LEVEL] {
+            assert!(serves_despite(level, &cut), "{cut:?} at level {level}");
+        }
     }
-    assert!(!serves_despite(&links));
+    assert!(!serves_despite(crate::LEVEL, &links));
 }
 
 #[test]
@@ -157,4 +165,21 @@ fn a_node_says_no_more_in_a_large_cluster() {
     }
     let (_, listening) = load(10, Detector::Phi);
     assert!(listening > 8.0, "each tells all others: {listening}");
+}
+
+/// They lead something here, so it is their ears that miss them, not gossip, which has said its word before.
+#[test]
+fn a_quiet_leader_misses_followers_that_were_given_up_while_they_were_heard() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["KEYSPACE CREATE k PARTITIONS 6"]);
+    trio.turns(10_000);
+    trio.loses = |it| matches!(it, Content::Gossip(_));
+    trio.turns(20_000);
+    let led = |trio: &Trio| {
+        trio.nodes[0].0.core().groups().filter(|(_, it)| it.raft.is_leading()).count()
+    };
+    assert!((1..3).all(|n| trio.nodes[0].0.core().is_dead(id(n))) && led(&trio) > 0);
+    trio.cut = Some(id(0));
+    trio.turns(5_000);
+    assert_eq!(led(&trio), 0);
 }

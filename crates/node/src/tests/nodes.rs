@@ -290,3 +290,14 @@ fn a_dry_run_of_many_partitions_shows_its_beginning() {
     let said = trio.run(0, 1, &["NODE REBALANCE DRYRUN"]);
     assert!(said.starts_with("*164 ") && said.ends_with("+and more"), "{said:.80}");
 }
+
+#[test]
+fn the_catalog_rests_without_one_that_was_invited_and_wakes_when_it_comes() {
+    let mut trio = Trio::new();
+    trio.turns(1_000);
+    let invitation = trio.ask_to_join(0, newcomer(4, 1_004)).unwrap();
+    trio.turns(5_000);
+    assert!(trio.nodes.iter().all(|(host, _)| host.core().groups[&CATALOG_GROUP].raft.is_quiet()));
+    trio.start_new(joiner(4, Some(invitation)));
+    assert_eq!(trio.run(3, 1, &["KEYSPACE CREATE k", "SET k:a 1"]), "+OK +OK");
+}

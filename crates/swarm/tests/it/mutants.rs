@@ -41,6 +41,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::ForgetTombstone, 3),
     (Mutant::MovedTooSoon, 6),
     (Mutant::RetryAstray, 3),
+    (Mutant::NoDetour, 0),
 ];
 
 /// Whether keyspaces must move for a bug to show.
