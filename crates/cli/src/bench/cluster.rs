@@ -35,8 +35,8 @@ pub(crate) enum Disks {
     Small,
 }
 
-/// A few segments of the log.
-const SMALL_DISK: &str = "256m";
+/// More than a log takes by itself (512 MiB were seen), so that only the disk that is filled on purpose ends its node.
+const SMALL_DISK: &str = "640m";
 
 pub(crate) struct Cluster {
     dir: tempfile::TempDir,
