@@ -183,8 +183,15 @@ pub enum Event {
         node: Option<NodeId>,
         /// Bytes of the snapshot that had left.
         sent: u64,
-        /// Bytes of log since this node's own.
+        /// Bytes of entries that were kept for it.
         logged: u64,
+    },
+    /// Entries that were kept on disk for a follower have become too many: it will need a snapshot.
+    Unspooled {
+        /// The keyspace.
+        keyspace: String,
+        /// How much was kept.
+        bytes: u64,
     },
     /// A witness takes no more entries: the node is at its ceiling of memory, and others lack what it keeps.
     WitnessFull {
@@ -337,6 +344,11 @@ impl Default for TablesConfig {
 }
 
 impl Config {
+    /// How many bytes of entries go to a follower in one message.
+    pub(crate) fn append_bytes(&self) -> usize {
+        self.chunk_bytes.min(1 << 20)
+    }
+
     /// Where others reach this node.
     pub(crate) fn reached(&self) -> &Address {
         let founder = self.members.iter().find(|member| member.node == self.node);
@@ -454,6 +466,8 @@ pub struct ReplicaStatus {
     pub elections: u64,
     /// Snapshots written or installed since the process started.
     pub snapshots: u64,
+    /// Bytes of entries that it keeps on disk for followers that lack them.
+    pub spooled: u64,
     /// Whether it differs from what a majority holds, and is being rebuilt.
     pub quarantined: bool,
     /// Why it is not served, if so.

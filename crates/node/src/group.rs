@@ -9,6 +9,7 @@ use crate::machine::Machine;
 use crate::message::Replica;
 use crate::proposal::Body;
 use crate::snapshot::{Kept, View};
+use crate::spool::Spool;
 use crate::staging::Staging;
 use alloc::collections::{BTreeSet, VecDeque};
 use protocol::{Effects, Protocol};
@@ -49,6 +50,10 @@ pub struct Group {
     pub(crate) view: Option<Box<View>>,
     /// The snapshot being received.
     pub(crate) staging: Option<Box<Staging>>,
+    /// Entries that have left memory while a follower lacks them.
+    pub(crate) spool: Option<Box<Spool>>,
+    /// Bytes of entries that were committed since the log last said how much is applied.
+    pub(crate) unnoted: u64,
     /// Which records are still needed.
     pub(crate) kept: Kept,
     /// Bytes of entries that followed its last snapshot when that was done.
@@ -202,6 +207,8 @@ impl Group {
             tick: None,
             view: None,
             staging: None,
+            spool: None,
+            unnoted: 0,
             kept,
             meanwhile: 0,
             carried: 0,
@@ -254,6 +261,7 @@ impl Group {
             keys: self.machine.keys().map_or(0, |keys| keys.db.len() as u64),
             elections: self.elections,
             snapshots: self.snapshots,
+            spooled: self.spool.as_ref().map_or(0, |spool| spool.bytes()),
             quarantined: self.is_quarantined(),
             damaged: None,
         }

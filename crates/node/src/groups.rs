@@ -104,6 +104,10 @@ impl Node {
                 raft::Output::NeedChunk { to, transfer, seq } => {
                     self.need_chunk(now, id, (to, transfer, seq), out);
                 }
+                raft::Output::Spool { prev, entries } => self.spool(now, id, (prev, entries), out),
+                raft::Output::NeedEntries { to, next } => {
+                    self.need_entries(now, id, (to, next), out);
+                }
                 raft::Output::TransferOver { to, transfer } => self.transfer_over(id, to, transfer),
                 raft::Output::Chunk { mark, seq, bytes, last, .. } => {
                     self.stage_chunk(now, id, (mark, seq, bytes, last), out);
@@ -241,6 +245,7 @@ impl Node {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let entries = Queue::from(entries);
         let bytes = entries.bytes();
+        group.unnoted += bytes as u64;
         group.queue.append(entries);
         group.round_trips(now.mono);
         // Who hands over must answer while it leads, and a move goes on only when all is applied.

@@ -24,6 +24,7 @@
 //! | 8 | witnesses |
 //! | 9 | splits, merges and placings that leave more than 64 bytes after AT |
 //! | 10 | packets go around a link that is cut |
+//! | 11 | the log says how far a table on disk has applied it |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -39,7 +40,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 10;
+pub const LEVEL: u16 = 11;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -137,6 +138,8 @@ pub(crate) const FUNCTIONS: (u16, &str) = (1, "FUNCTION");
 pub(crate) const PLACES: u16 = 9;
 /// And packets that others pass on.
 pub(crate) const DETOURS: u16 = 10;
+/// And notes of what is applied.
+pub(crate) const APPLIED: u16 = 11;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

@@ -5,7 +5,7 @@
 //! | --- | --- |
 //! | `api` | [`Request`], [`Output`], [`Config`], [`Status`]: the machine's side |
 //! | `open` | [`open`]: reads the log, durably raises the life, recovers the core |
-//! | `recover` | from records to replicas; replicas that the catalog creates |
+//! | `recover` | from records to replicas, without holding them all; replicas that the catalog creates |
 //! | `identity` | who is heard: lives, and logs that lack what they promised |
 //! | `level` | which features all nodes understand |
 //! | `message` | [`Packet`] between nodes, [`Record`] in the log |
@@ -31,6 +31,7 @@
 //! | `expiry` | a leader commits the time when a key is due |
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
 //! | `snapshot`, `staging` | written and sent, received; which records may go |
+//! | `spool` | entries on disk, for followers that are far behind a table that is there too |
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
 //! | `witness` | a replica with a vote and a log, and no keys |
 //! | `throttle` | how fast snapshots leave this node |
@@ -95,6 +96,7 @@ mod restore;
 mod seal;
 mod session;
 mod snapshot;
+mod spool;
 mod staging;
 mod state;
 mod step;

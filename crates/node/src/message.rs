@@ -331,6 +331,13 @@ pub enum Record {
         /// As `machine::Machine` wrote it.
         bytes: Bytes,
     },
+    /// A table on disk has applied so much, so the entries up to there are committed (`recover::redo`).
+    Applied {
+        /// The group.
+        group: GroupId,
+        /// As of a snapshot that is not written.
+        mark: raft::Mark,
+    },
 }
 
 wire_enum!(Record, version 1 {
@@ -339,6 +346,7 @@ wire_enum!(Record, version 1 {
     3 => Peer(identity),
     4 => Raft { group, record },
     5 => Chunk { group, index, seq, bytes },
+    6 => Applied { group, mark },
     20 => Noted { level, vouched },
     21 => Disowned { by },
     30 => Moves(moves),
@@ -361,6 +369,7 @@ impl protocol::Record for Record {
             Record::Created(replica) => tag(replica.group),
             Record::Raft { group, .. }
             | Record::Chunk { group, .. }
+            | Record::Applied { group, .. }
             | Record::Quorum { group, .. }
             | Record::Register { group, .. } => tag(*group),
         }

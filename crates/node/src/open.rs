@@ -150,7 +150,7 @@ pub fn open<D: Disk>(
 }
 
 /// As [`open`], for one who has opened the log; `onlooker` is shown each record that it holds. With the
-/// `engine` that the node will have, snapshots of tables on disk need not fit into memory.
+/// `engine` that the node will have, neither snapshots of tables on disk nor their entries need fit into memory.
 pub fn start<D: Disk>(
     (mut log, recovery): (Log<D>, Recovery),
     mut config: Config,
@@ -195,10 +195,15 @@ pub fn start<D: Disk>(
         batch.push(record.group(), |out| wire::Wire::encode(record, out));
     }
     let mut sorted = Sorted::new(&records);
+    let redoes = engine.is_some() && sorted.plan_redo(&records);
     let mut take =
         |record| sorted.take(&config, record, engine.as_deref_mut()).map_err(OpenError::Table);
     read(&mut log, |record| if record.0 < end { take(record) } else { Ok(()) })?;
     records.iter().filter(|(at, _)| *at >= recovery.next).cloned().try_for_each(take)?;
+    if let Some(engine) = engine.filter(|_| redoes) {
+        let mut redo = |record| sorted.redo(&config, record, engine).map_err(OpenError::Table);
+        read(&mut log, |record| if record.0 < end { redo(record) } else { Ok(()) })?;
+    }
     log.append(&batch).map_err(OpenError::Log)?;
     let durable = log.sync().map_err(OpenError::Log)?;
 
@@ -320,7 +325,7 @@ fn next_base(
                     peers.push(*peer);
                 }
             }
-            Record::Raft { .. } | Record::Chunk { .. } => {}
+            Record::Raft { .. } | Record::Chunk { .. } | Record::Applied { .. } => {}
             Record::Quorum { .. } | Record::Register { .. } => {}
             Record::Noted { .. } | Record::Cluster(_) => {}
             Record::Disowned { .. } | Record::Dismissed => {}

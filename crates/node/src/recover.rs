@@ -1,5 +1,6 @@
 //! From the records of the log to a running node (architecture.md section 3, Identity).
 
+mod redo;
 mod sorted;
 
 pub(crate) use sorted::{Outline, Sorted};
@@ -189,10 +190,11 @@ impl Node {
             Some(machine) => machine,
             None => self.first_machine(&found.info),
         };
+        let records = found.redo.map_or(found.records, redo::Redo::records);
         let raft_config = self.raft_config(&found.info);
         let rng = self.rng.fork(id);
         self.rng.next_u64();
-        let mut raft = Raft::recover(raft_config, now, rng, found.records.into_iter());
+        let mut raft = Raft::recover(raft_config, now, rng, records.into_iter());
         assert_eq!(raft.mark().index, machine.applied(), "core and state start from one snapshot");
         // Up to an index that the log reaches it is one of our own, or was overtaken; a whole one was installed.
         let part = |it: &Staging| it.loading.index > raft.last_index() && !it.loading.whole();
@@ -221,8 +223,14 @@ impl Node {
 
     /// A table for a group without any keys.
     pub(crate) fn empty_db(&mut self, info: &Replica) -> Db {
+        let serial = self.new_table(info.group).serial;
+        empty_db(&self.config, info, serial)
+    }
+
+    /// A name that no table has had in this life.
+    pub(crate) fn new_table(&mut self, group: GroupId) -> TableId {
         self.tables += 1;
-        empty_db(&self.config, info, 1 << 63 | self.tables)
+        TableId { group, serial: 1 << 63 | self.tables }
     }
 
     fn raft_config(&self, info: &Replica) -> raft::Config {
@@ -244,7 +252,8 @@ impl Node {
             // Small in the simulator, so that snapshots are sent and appends take several messages.
             keep_bytes: usize::try_from(self.config.snapshot_bytes)
                 .map_or(16 << 20, |b| b.min(16 << 20)),
-            max_append_bytes: self.config.chunk_bytes.min(1 << 20),
+            max_append_bytes: self.config.append_bytes(),
+            spools: info.table() == TableKind::Disk && !self.config.planted.is(Mutant::NoSpool),
             lease: info.keyspace.contract.lease(),
             first: info.group > DEFAULT_GROUP
                 && info.keyspace.members.first().is_some_and(|(id, _)| *id == info.replica),

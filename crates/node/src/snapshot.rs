@@ -30,7 +30,7 @@ const OUTRUN: usize = 4;
 /// A frozen view of a group's state, read chunk by chunk.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
-    mark: Mark,
+    pub(crate) mark: Mark,
     pub(crate) purpose: Purpose,
     chunks: Chunks,
     /// Read, and not sealed yet: that takes knowing whether another follows.
@@ -65,6 +65,10 @@ impl View {
     /// Whether it was frozen for any backup.
     pub(crate) fn is_backup(&self) -> bool {
         matches!(self.purpose, Purpose::Backup { .. })
+    }
+
+    fn is_sent(&self) -> bool {
+        matches!(self.purpose, Purpose::Send { .. })
     }
 
     /// The first chunk and the position, as long as nothing later was asked for.
@@ -153,18 +157,24 @@ impl Node {
     pub(crate) fn maybe_snapshot(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let floor = self.config.snapshot_bytes;
         let limit = self.cache_limit();
-        let Some(group) = self.groups.get_mut(&id) else { return };
+        if !self.groups.contains_key(&id) {
+            return;
+        }
+        let (in_memory, in_all) = self.patience(id);
+        let group = self.groups.get_mut(&id).expect("just seen");
         group.drop_overtaken();
         let excused = if self.config.planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
         let log = group.raft.log_bytes().saturating_sub(excused) as u64;
         let state = group.snapshot_after(limit);
         let least = floor.max(state);
-        let keeps_all = group.backed_up || group.is_being_rebuilt();
+        let sends = group.view.as_deref().is_some_and(View::is_sent) && log > in_memory;
+        let keeps_all = group.backed_up && !sends || group.is_being_rebuilt();
         group.raft.set_hold(if keeps_all { usize::MAX } else { hold(state, floor) });
         let outweighs = log > least;
-        if log > TOO_LONG * least {
+        if log > in_all {
             self.give_up_sending(id, log, out);
         }
+        self.note_applied(id, least, out);
         let group = &self.groups[&id];
         if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
             self.write_snapshot(id, out);
@@ -175,6 +185,15 @@ impl Node {
         {
             self.move_on(now, pinning, out);
         }
+    }
+
+    /// How many bytes of a group's entries may be kept for a follower: in memory, and with those in the spool.
+    pub(crate) fn patience(&self, id: GroupId) -> (u64, u64) {
+        let group = &self.groups[&id];
+        let least = self.config.snapshot_bytes.max(group.snapshot_after(self.cache_limit()));
+        let spooled =
+            if self.config.planted.is(Mutant::NoSpool) { 0 } else { group.machine.bytes() };
+        (TOO_LONG * least, spooled.max(TOO_LONG * least))
     }
 
     /// An idle group writes what it has once more, further on in the log: its state, and the entries after that, which
@@ -204,7 +223,7 @@ impl Node {
 
     /// Ends a transfer whose follower is too slow for what is written meanwhile: our own snapshot cannot be
     /// written while a view is frozen for it, and the log would grow for as long as it likes. The core starts over.
-    fn give_up_sending(&mut self, id: GroupId, logged: u64, out: &mut Effects<Node>) {
+    pub(crate) fn give_up_sending(&mut self, id: GroupId, logged: u64, out: &mut Effects<Node>) {
         let group = self.groups.get_mut(&id).expect("just seen");
         let Some(View { purpose: Purpose::Send { to, .. }, bytes: sent, .. }) =
             group.view.as_deref()

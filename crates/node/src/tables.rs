@@ -250,17 +250,26 @@ impl Node {
         for id in ids {
             let group = self.groups.get_mut(&id).expect("tended since it was here");
             let mut live = Vec::new();
+            let mut asks = Vec::new();
             for machine in machines(&mut group.machine, &mut group.staging, &mut group.compared) {
                 live.extend(machine.serial());
                 let Some(db) = machine.table_mut() else { continue };
                 db.trim(limit);
-                for ask in db.take_asks() {
-                    group.tables.insert(ask.table());
-                    self.engine.asked(now, &ask);
-                    out.output_early(Output::Table(ask)); // Early: it promises nothing (module).
-                }
+                asks.extend(db.take_asks());
             }
-            // Of a state that another has replaced, or a snapshot that was given up.
+            match group.raft.spooled().zip(group.spool.as_mut()) {
+                Some((needless, spool)) => {
+                    live.push(spool.table.serial);
+                    asks.extend(spool.take_asks(needless));
+                }
+                None => group.spool = None,
+            }
+            for ask in asks {
+                group.tables.insert(ask.table());
+                self.engine.asked(now, &ask);
+                out.output_early(Output::Table(ask)); // Early: it promises nothing (module).
+            }
+            // Of a state that another has replaced, a snapshot that was given up, or a spool that nobody needs.
             group.tables.retain(|table| {
                 let kept = live.contains(&table.serial);
                 if !kept {
@@ -300,6 +309,9 @@ impl Node {
         self.engine.answered(now, &answer);
         let (table, id) = (answer.table(), answer.table().group);
         let Some(group) = self.groups.get_mut(&id) else { return };
+        if group.spool_table() == Some(table) {
+            return self.spool_answered(now, answer, out);
+        }
         let mut all = machines(&mut group.machine, &mut group.staging, &mut group.compared);
         let Some(machine) = all.find(|machine| machine.serial() == Some(table.serial)) else {
             return; // Of a state that is gone.
@@ -330,8 +342,8 @@ impl Group {
         self.machine.keys().is_some_and(|keys| keys.db.is_behind(limit))
     }
 
-    /// How much log makes a snapshot worth its bytes. Entries since the last one are in memory: with a table on
-    /// disk they may not grow to the size of the state.
+    /// How much log makes a snapshot worth its bytes. With a table on disk it may not grow to the size of the
+    /// state: a start applies it key by key, and where backups are made it is in memory.
     pub(crate) fn snapshot_after(&self, limit: u64) -> u64 {
         let bytes = self.machine.bytes();
         if self.machine.serial().is_some() { bytes.min(limit) } else { bytes }

@@ -31,6 +31,7 @@ mod handovers;
 mod hostile;
 mod hostile_again;
 mod language;
+mod large;
 mod leaders;
 mod leaving;
 mod leisure;

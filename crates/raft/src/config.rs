@@ -37,6 +37,9 @@ pub struct Config {
     /// Bytes of entries kept in memory in all; beyond it, committed ones go before there is a snapshot of them, except
     /// for followers that take them. A follower that lacks more gets a snapshot. See [`Raft::set_hold`].
     pub hold_bytes: usize,
+    /// The host takes what a follower lacks and the log has no room for ([`crate::Output::Spool`]): no entry stays in
+    /// memory for a full replica's sake.
+    pub spools: bool,
     /// Whether a leader may answer reads by a lease, and the bound on clocks that this rests on.
     pub lease: Option<Drift>,
     /// At most this many reads wait for a leader's confirmation; more are refused.
@@ -81,6 +84,7 @@ impl Config {
             max_inflight: Inflight { messages: 16, bytes: 8 << 20 },
             keep_bytes: 16 << 20,
             hold_bytes: usize::MAX,
+            spools: false,
             lease: None,
             max_reads: 65_536,
             priority: 0,

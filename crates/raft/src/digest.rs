@@ -35,7 +35,7 @@ fn renamed(ids: &NodeSet, names: &Renaming) -> NodeSet {
 }
 
 fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
-    (3u8, leader.own, leader.noop, leader.transfers).hash(into);
+    (3u8, leader.own, leader.noop, leader.transfers, leader.spooled).hash(into);
     (leader.forgettable.stored, leader.forgettable.skipped).hash(into);
     (renamed(&leader.thrift.quickest, names), renamed(&leader.thrift.spared, names)).hash(into);
     if let Some(handover) = &leader.handover {
@@ -52,6 +52,7 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
         let progress = &leader.followers[&id];
         (name, progress.matched, progress.round, progress.told, progress.absent).hash(into);
         (progress.priority, progress.catch_up.goal, progress.catch_up.quick).hash(into);
+        progress.fetched.hash(into);
         match &progress.flow {
             Flow::Probe { next, asked } => (0u8, next, asked.is_some()).hash(into),
             Flow::Replicate { next, inflight, .. } => {

@@ -244,6 +244,7 @@ impl Raft {
             thrift: Thrift::default(),
             forgettable: Forgettable::default(),
             transfers: 0,
+            spooled: None,
             handover: None,
         });
         self.deadline = now + self.config.heartbeat;

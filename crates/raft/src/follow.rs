@@ -55,7 +55,7 @@ impl Raft {
     }
 
     /// Indices without gaps, terms that never fall, none later than the leader's own, voters in every configuration.
-    fn well_formed(&self, prev: LogId, entries: &[Entry]) -> Handled {
+    pub(crate) fn well_formed(&self, prev: LogId, entries: &[Entry]) -> Handled {
         let mut before = prev;
         for entry in entries {
             let follows = before.index.checked_add(1) == Some(entry.index);

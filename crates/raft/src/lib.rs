@@ -23,6 +23,7 @@
 //! | | witnesses: a vote and a log, no state | `witness` |
 //! | | what a replica is told when it starts | `config` |
 //! | 5 | compaction and snapshots in chunks | `snapshot` |
+//! | | entries that have left memory while a follower lacks them | `spool` |
 //! | 3.8 | what is on disk, and coming back from it | `recover` |
 //! | | the entries in memory | `log` |
 //! | | state digests for the explorer | `digest` |
@@ -64,6 +65,7 @@ mod recover;
 mod replicate;
 mod sick;
 mod snapshot;
+mod spool;
 mod state;
 mod step;
 mod thrift;

@@ -177,13 +177,16 @@ impl Log {
     }
 
     /// Drops what there is no room for, a part at a time: to free a long log takes longer than anybody should wait.
-    /// Called after each step.
-    pub(crate) fn trim(&mut self, room: Room) {
+    /// Answers what it dropped after the index `owed`, with the entry before that. Called after each step.
+    pub(crate) fn trim(&mut self, room: Room, owed: Option<u64>) -> Option<(LogId, Vec<Entry>)> {
         const AT_ONCE: usize = 1 << 14;
+        /// The host copies what it is given.
+        const BYTES_AT_ONCE: usize = 8 << 20;
+        let (mut given, mut bytes) = (None, 0);
         for _ in 0..AT_ONCE {
             let Some(first) = self.entries.front().map(|entry| entry.index) else { break };
             let crowded = self.bytes_in_memory() > room.all && first <= room.upto;
-            if self.bytes_behind <= room.behind && !crowded {
+            if self.bytes_behind <= room.behind && !crowded || bytes >= BYTES_AT_ONCE {
                 break;
             }
             let entry = self.entries.pop_front().expect("just seen");
@@ -193,8 +196,13 @@ impl Log {
                 self.bytes_after -= entry.bytes();
                 self.bytes_gone += entry.bytes();
             }
-            self.base = LogId { term: entry.term, index: entry.index };
+            let prev = core::mem::replace(&mut self.base, LogId { term: entry.term, index: first });
+            if owed.is_some_and(|owed| owed < first) {
+                bytes += entry.bytes();
+                given.get_or_insert((prev, Vec::new())).1.push(entry);
+            }
         }
+        given
     }
 
     /// Where a leader should look next, given the follower's first entry of the term that conflicts.

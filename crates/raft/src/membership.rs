@@ -235,6 +235,7 @@ impl Progress {
             priority: 0,
             absent: false,
             catch_up: CatchUp { goal: last, since: now, quick: false },
+            fetched: None,
         }
     }
 

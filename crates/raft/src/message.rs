@@ -237,6 +237,20 @@ pub enum Request {
         /// Whether it is the last.
         last: bool,
     },
+    /// The answer to [`Output::NeedEntries`], which is owed unless [`Request::Unspool`] takes them away.
+    Entries {
+        /// As asked.
+        to: NodeId,
+        /// The entry before the first one asked for.
+        prev: LogId,
+        /// At least one, and no more than one message should carry.
+        entries: Vec<Entry>,
+    },
+    /// The host's spool has no room: it has forgotten its oldest entries.
+    Unspool {
+        /// The last of them.
+        upto: u64,
+    },
     /// The host has staged the whole snapshot received; its records precede in the log whatever is persisted
     /// from now on. Answered by [`Output::Install`] or [`Output::Discard`] in the same step.
     Installed {
@@ -351,6 +365,20 @@ pub enum Output {
         to: NodeId,
         /// The transfer.
         transfer: u64,
+    },
+    /// Committed entries leave memory, and a follower lacks them: the host keeps those after [`crate::Raft::spooled`].
+    Spool {
+        /// The entry before them. Unless it is the last that was spooled, all that was is needless.
+        prev: LogId,
+        /// Never empty.
+        entries: Vec<Entry>,
+    },
+    /// The leader needs entries of the spool for a follower.
+    NeedEntries {
+        /// The follower.
+        to: NodeId,
+        /// The first of them.
+        next: u64,
     },
     /// The follower received a chunk, in order; chunk 0 starts over whatever was staged before. After the last
     /// one the host answers [`Request::Installed`].

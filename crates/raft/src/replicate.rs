@@ -2,7 +2,7 @@
 
 use crate::state::{Flow, Handover, Leader, Progress, Role};
 use crate::step::Handled;
-use crate::{Entry, Ignored, Kind, LogId, Message, Output, Raft, Record};
+use crate::{Entry, Ignored, Inflight, Kind, LogId, Message, Output, Raft, Record};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, NodeId};
@@ -103,35 +103,38 @@ impl Raft {
 
     /// Sends `peer` whatever its flow allows, unless it is spared.
     pub(crate) fn feed(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
-        let last = self.log.last().index;
-        let (limit, commit) = (self.config.max_inflight, self.commit_for(peer, self.commit));
-        while let Role::Leader(leader) = &mut self.role
+        let (last, limit) = (self.log.last().index, self.config.max_inflight);
+        while let Some(leader) = self.leads()
             && !leader.thrift.spared.contains(peer)
+            && let Some(next) = leader.followers[&peer].takes(last, limit)
         {
-            let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
-            let next = match &progress.flow {
-                Flow::Probe { next, asked: None } => *next,
-                Flow::Replicate { next, inflight, .. } if *next <= last => {
-                    let bytes: usize = inflight.iter().map(|(_, bytes)| bytes).sum();
-                    if inflight.len() >= limit.messages.max(1) || bytes >= limit.bytes.max(1) {
-                        return;
-                    }
-                    *next
+            match self.log.term_at(next - 1) {
+                Some(term) => {
+                    let entries = self.log.from(next, self.config.max_append_bytes);
+                    self.send_entries(now, peer, (LogId { term, index: next - 1 }, entries), out);
                 }
-                Flow::Probe { .. } | Flow::Replicate { .. } | Flow::Snapshot(_) => return,
-            };
-            let Some(prev_term) = self.log.term_at(next - 1) else {
-                return self.start_transfer(peer, now, out);
-            };
-            let entries = self.log.from(next, self.config.max_append_bytes);
-            progress.sent(next, &entries, now);
-            progress.told = commit.min(next - 1 + entries.len() as u64);
-            let prev = LogId { term: prev_term, index: next - 1 };
-            let term = self.term;
-            // Early: a leader that crashes and forgets these entries contradicts nobody; followers count
-            // by their own disks, and its term was durable before it was elected.
-            out.send_early(peer, Message::Append { term, prev, entries, commit });
+                None if next > self.reach(peer) => return self.fetch(peer, next, out),
+                None => return self.start_transfer(peer, now, out),
+            }
         }
+    }
+
+    /// One AppendEntries, which the flow of `peer` allows.
+    pub(crate) fn send_entries(
+        &mut self,
+        now: Instant,
+        peer: NodeId,
+        (prev, entries): (LogId, Vec<Entry>),
+        out: &mut Effects<Raft>,
+    ) {
+        let (term, commit) = (self.term, self.commit_for(peer, self.commit));
+        let leader = self.leader_mut().expect("it feeds");
+        let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
+        progress.sent(prev.index + 1, &entries, now);
+        progress.told = commit.min(prev.index + entries.len() as u64);
+        // Early: a leader that crashes and forgets these entries contradicts nobody; followers count
+        // by their own disks, and its term was durable before it was elected.
+        out.send_early(peer, Message::Append { term, prev, entries, commit });
     }
 
     pub(crate) fn on_append_ack(
@@ -141,7 +144,7 @@ impl Raft {
         matched: u64,
         out: &mut Effects<Raft>,
     ) -> Handled {
-        let (last, base) = (self.log.last().index, self.log.base().index);
+        let (last, reach) = (self.log.last().index, self.reach(from));
         let patience = self.config.election.0;
         let progress = self.heard_from(from, now)?;
         if matched > last {
@@ -151,7 +154,7 @@ impl Raft {
             return Err(Ignored::StaleReply);
         }
         let before = progress.matched;
-        let over = progress.acknowledged(matched, base, now);
+        let over = progress.acknowledged(matched, reach, now);
         progress.end_round(before, last, now, patience);
         if let Some(transfer) = over {
             // Early: only lets the host free memory.
@@ -205,6 +208,20 @@ impl Raft {
 }
 
 impl Progress {
+    /// The entry from which on it may be sent some now, of a log that ends at `last`.
+    pub(crate) fn takes(&self, last: u64, limit: Inflight) -> Option<u64> {
+        match &self.flow {
+            Flow::Probe { next, asked: None } => Some(*next),
+            Flow::Replicate { next, inflight, .. } if *next <= last => {
+                let bytes: usize = inflight.iter().map(|(_, bytes)| bytes).sum();
+                let is_full =
+                    inflight.len() >= limit.messages.max(1) || bytes >= limit.bytes.max(1);
+                (!is_full).then_some(*next)
+            }
+            Flow::Probe { .. } | Flow::Replicate { .. } | Flow::Snapshot(_) => None,
+        }
+    }
+
     /// Entries from `next` on have left.
     fn sent(&mut self, next: u64, entries: &[Entry], now: Instant) {
         match &mut self.flow {
@@ -222,7 +239,7 @@ impl Progress {
     }
 
     /// The follower matches up to `matched`; answers the transfer that this ends.
-    fn acknowledged(&mut self, matched: u64, base: u64, now: Instant) -> Option<u64> {
+    fn acknowledged(&mut self, matched: u64, reach: u64, now: Instant) -> Option<u64> {
         assert!(matched >= self.matched, "an acknowledgement taken back");
         self.matched = matched;
         match &mut self.flow {
@@ -244,7 +261,7 @@ impl Progress {
             Flow::Snapshot(transfer) => {
                 // Either ends it: the snapshot arrived, or the log here still reaches back to `matched`.
                 let arrived = transfer.mark.as_ref().is_some_and(|mark| matched >= mark.index);
-                let over = (arrived || matched >= base).then_some(transfer.id)?;
+                let over = (arrived || matched >= reach).then_some(transfer.id)?;
                 let next = matched + 1;
                 self.flow = Flow::Replicate { next, inflight: VecDeque::new(), moved: now };
                 Some(over)

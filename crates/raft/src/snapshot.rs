@@ -34,15 +34,17 @@ impl Raft {
         self.staged = Some((index, next));
     }
 
-    /// What the log may keep in memory: followers that take entries, or will after their snapshot, must find them.
+    /// What the log may keep in memory: followers that take entries, or will after their snapshot, must find them, unless
+    /// they are spooled.
     pub(crate) fn room(&self) -> Room {
         let needed = |progress: &Progress| match &progress.flow {
             Flow::Replicate { .. } => Some(progress.matched),
             Flow::Snapshot(transfer) => transfer.mark.as_ref().map(|mark| mark.index),
             Flow::Probe { .. } => None,
         };
-        let followers = self.leads().into_iter().flat_map(|leader| leader.followers.values());
-        let upto = followers.filter_map(|it| needed(it)).fold(self.commit, u64::min);
+        let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
+        let waiting = followers.filter(|(id, _)| !self.spools_for(**id));
+        let upto = waiting.filter_map(|(_, it)| needed(it)).fold(self.commit, u64::min);
         // What a witness knows to be committed, nobody needs from it.
         let all = if self.is_a_witness() { 0 } else { self.config.hold_bytes };
         Room { behind: self.config.keep_bytes, all, upto }

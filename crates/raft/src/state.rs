@@ -93,6 +93,8 @@ pub(crate) struct Leader {
     pub(crate) thrift: Thrift,
     pub(crate) forgettable: Forgettable,
     pub(crate) transfers: u64,
+    /// The host's spool has the entries after this one, up to the log's base.
+    pub(crate) spooled: Option<u64>,
     /// Leadership on its way to another (section 3.10).
     pub(crate) handover: Option<Handover>,
 }
@@ -135,6 +137,8 @@ pub(crate) struct Progress {
     /// The host has named it as silent and it has not answered since: the group rests without it (`quiet`).
     pub(crate) absent: bool,
     pub(crate) catch_up: CatchUp,
+    /// The entry from which on the spool was asked for it, and has not answered.
+    pub(crate) fetched: Option<u64>,
 }
 
 /// How entries go to a follower.
@@ -399,7 +403,7 @@ impl Raft {
     pub(crate) fn finish(&mut self, ignored: Option<Ignored>, out: &mut Effects<Raft>) {
         self.ignored = ignored;
         self.steps += 1;
-        self.log.trim(self.room());
+        self.trim(out);
         let (term, leader, leading) = (self.term, self.leader(), self.is_leading());
         if self.told != (term, leader, leading) {
             self.told = (term, leader, leading);
@@ -491,6 +495,7 @@ impl Raft {
             assert!(*round <= leader.reads.round, "a round from the future");
             assert!(*index <= self.commit, "a read of what is not committed");
         }
+        assert!(leader.spooled.is_none_or(|at| at < self.log.base().index), "an empty spool");
         leader.lease.check(leader.reads.round);
         leader.thrift.check();
         self.check_witnesses(leader);

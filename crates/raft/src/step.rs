@@ -63,6 +63,10 @@ impl Raft {
             Request::Chunk { to, transfer, mark, seq, bytes, last } => {
                 self.on_chunk_loaded(now, to, (transfer, seq), mark, (bytes, last), out)
             }
+            Request::Entries { to, prev, entries } => {
+                self.on_entries_loaded(now, to, (prev, entries), out)
+            }
+            Request::Unspool { upto } => self.on_unspool(upto),
             Request::Installed { mark } => self.on_installed(mark, out),
             Request::GoQuiet { without } => self.on_go_quiet(now, &without, out),
             Request::PeerDown { peer } => self.on_peer_down(now, peer),

@@ -48,6 +48,12 @@ pub(crate) fn report(event: Event) {
             logged,
             "writes outran a snapshot, it begins anew; if that goes on, raise `transfer-rate` or `snapshot-bytes`"
         ),
+        Event::Unspooled { keyspace, bytes } => {
+            warn!(
+                keyspace,
+                bytes, "a replica is too far behind for the log: it will be sent a snapshot"
+            );
+        }
         Event::WitnessFull { keyspace, bytes } => error!(
             keyspace,
             bytes,

@@ -359,6 +359,16 @@ pub enum Mutant {
     DetourWhenFull,
     /// node: all is sent over a link that is known to be cut.
     NoDetour,
+    /// node: what a follower of a table on disk lacks stays in memory, or is lost to it.
+    NoSpool,
+    /// node: a spool grows for as long as its follower is away.
+    SpoolForEver,
+    /// node: a start applies entries that later ones have replaced.
+    RedoReplaced,
+    /// node: records of entries that a start has applied are released before there is a snapshot of them.
+    ReleaseRedone,
+    /// node: a start takes entries for missing that were written once more behind the note of them.
+    RedoBeforeEntries,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

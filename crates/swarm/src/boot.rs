@@ -2,13 +2,14 @@
 
 use crate::describe::describe;
 use crate::dying::Dying;
+use crate::engines;
 use crate::shadow::Shadow;
 use node::{Config, Content, Event, Group, GroupId, Invitation, Node, Packet, Record};
 use sim::disk::Crash;
-use sim::{Boot, BootFailed, Booted, Start};
+use sim::{Boot, BootFailed, Booted, SimDisk, Start};
 use std::collections::BTreeMap;
 use stdx::{Bytes, NodeId, Planted, Prng};
-use storage::{Answer, Ask, Log, LogConfig};
+use storage::{Ask, Engine, Log, LogConfig};
 use wire::Batch;
 
 /// Starts nodes of one cluster and remembers what their logs hold.
@@ -26,8 +27,10 @@ pub(crate) struct NodeBoot {
     pub(crate) invitations: BTreeMap<NodeId, Invitation>,
     /// What each node's log says of each group.
     pub(crate) shadow: Shadow,
-    /// What each node's start has written to tables on disk: its engine begins with that.
-    pub(crate) filled: BTreeMap<NodeId, Vec<Ask>>,
+    /// The engines of nodes whose start has needed one, until they are needed again.
+    pub(crate) filled: BTreeMap<NodeId, Engine<SimDisk>>,
+    /// How many starts have read from their tables, to apply entries.
+    pub(crate) redone: u64,
     /// What starts have reported.
     pub(crate) events: Vec<(NodeId, Event)>,
 }
@@ -55,7 +58,8 @@ impl NodeBoot {
             let disk = Dying { disk: &mut start.disk, left: prng.below(CHANGES) };
             let rng = Prng::new(prng.next_u64());
             if let Ok(opened) = Log::open(disk, self.log_config()) {
-                let engine = &mut |ask: Ask| Ok(Some(written(&ask)));
+                let mut lost = engines::engine(config.planted);
+                let engine = &mut |ask| lost.carry_out(ask).map_err(|error| error.to_string());
                 node::start(opened, config.clone(), start.now, rng, Some(engine), &mut |_, _| {})
                     .ok();
             }
@@ -65,12 +69,6 @@ impl NodeBoot {
             self.crashed.push(start.node);
         }
     }
-}
-
-/// What an engine answers a start.
-fn written(ask: &Ask) -> Answer {
-    let Ask::Write { table, batch, .. } = *ask else { panic!("a start only writes: {ask:?}") };
-    Answer::Written { table, batch }
 }
 
 impl Boot for NodeBoot {
@@ -103,15 +101,16 @@ impl Boot for NodeBoot {
         // What a node has, after a crash, is what its log gives back.
         self.shadow.forget(start.node);
         let witness = &mut |at, record: &Record| self.shadow.record(start.node, at, record);
-        let filled = self.filled.entry(start.node).or_default();
-        filled.clear();
+        self.filled.remove(&start.node);
+        let (planted, mut loads) = (config.planted, 0);
         let engine = &mut |ask: Ask| {
-            let answer = written(&ask);
-            filled.push(ask);
-            Ok(Some(answer))
+            loads += u64::from(matches!(ask, Ask::Load { .. }));
+            let engine = self.filled.entry(start.node).or_insert_with(|| engines::engine(planted));
+            engine.carry_out(ask).map_err(|error| error.to_string())
         };
         let opened = node::start(opened, config, start.now, start.rng, Some(engine), witness);
         let mut opened = opened.map_err(|error| failed(&error))?;
+        self.redone += u64::from(loads > 0);
         self.events.extend(opened.events.drain(..).map(|event| (start.node, event)));
         let durable = opened.host.durable();
         assert!(durable > recovered, "a start writes one record at least");

@@ -7,7 +7,7 @@ use node::TablesConfig;
 use sim::SimDisk;
 use std::collections::{BTreeMap, VecDeque};
 use stdx::{Duration, Instant, NodeId, Planted, Prng};
-use storage::{Answer, Ask, Engine, EngineConfig};
+use storage::{Answer, Ask, Engine, EngineConfig, TableId};
 
 /// Pages of a table that redb keeps: few, so that it reads.
 const PAGE_BYTES: usize = 16 << 10;
@@ -29,6 +29,12 @@ struct Beside {
     last: Instant,
 }
 
+/// One without tables.
+pub(crate) fn engine(planted: Planted) -> Engine<SimDisk> {
+    let config = EngineConfig { page_bytes: PAGE_BYTES, outline: data::outline, planted };
+    Engine::new(SimDisk::new(), config).expect("an empty disk does not fail")
+}
+
 impl Engines {
     pub(crate) fn new(seed: u64, planted: Planted) -> Engines {
         Engines { of: BTreeMap::new(), prng: Prng::new(seed).fork(103), planted }
@@ -39,27 +45,17 @@ impl Engines {
         self.of.remove(&node);
     }
 
-    /// When the answer is heard, if there is one. `filled`: what the node's start has written.
+    /// When the answer is heard, if there is one. `filled`: the engine of the node's start, if it had one.
     fn carry_out(
         &mut self,
         node: NodeId,
-        (filled, ask): (Vec<Ask>, Ask),
+        (filled, ask): (Option<Engine<SimDisk>>, Ask),
         now: Instant,
     ) -> Result<Option<Instant>, String> {
-        let config =
-            EngineConfig { page_bytes: PAGE_BYTES, outline: data::outline, planted: self.planted };
-        let beside = match self.of.remove(&node) {
-            Some(beside) => self.of.entry(node).or_insert(beside),
-            None => {
-                let engine =
-                    Engine::new(SimDisk::new(), config).map_err(|error| error.to_string())?;
-                let beside = Beside { engine, answers: VecDeque::new(), last: now };
-                self.of.entry(node).or_insert(beside)
-            }
-        };
-        for ask in filled {
-            beside.engine.carry_out(ask).map_err(|error| error.to_string())?;
-        }
+        let beside = self.of.entry(node).or_insert_with(|| {
+            let engine = filled.unwrap_or_else(|| engine(self.planted));
+            Beside { engine, answers: VecDeque::new(), last: now }
+        });
         let answer = beside.engine.carry_out(ask).map_err(|error| error.to_string())?;
         let Some(answer) = answer else { return Ok(None) };
         beside.answers.push_back(answer);
@@ -73,6 +69,7 @@ impl Engines {
 impl Run<'_> {
     pub(crate) fn asked(&mut self, node: NodeId, ask: Ask) -> Result<(), Verdict> {
         let kind = match &ask {
+            Ask::Load { table, .. } if self.is_spool(node, *table) => "loads from a spool",
             Ask::Load { .. } => "loads of tables on disk",
             Ask::Write { .. } => "batches written to tables on disk",
             Ask::Freeze { .. } => "tables on disk frozen",
@@ -81,9 +78,11 @@ impl Run<'_> {
         if kind != "other" {
             self.counters.add(kind, 1);
         }
-        let filled = self.world.boot_mut().filled.remove(&node).unwrap_or_default();
-        if !filled.is_empty() {
+        let filled = self.world.boot_mut().filled.remove(&node);
+        if filled.is_some() {
             self.counters.add("tables on disk filled by a start", 1);
+            let redone = std::mem::take(&mut self.world.boot_mut().redone);
+            self.counters.add("starts that applied entries", redone);
         }
         let due = self
             .engines
@@ -93,6 +92,11 @@ impl Run<'_> {
             self.world.at(due, Token::Engine(node).pack());
         }
         Ok(())
+    }
+
+    fn is_spool(&self, node: NodeId, table: TableId) -> bool {
+        let group = self.world.core(node).and_then(|core| core.group(table.group));
+        group.is_some_and(|group| group.spool_table() == Some(table))
     }
 
     /// The node hears the oldest answer; again later, if its queue is full.

@@ -96,6 +96,7 @@ impl Run<'_> {
             Told::Leader { .. }
             | Told::SlowListener { .. }
             | Told::Outrun { .. }
+            | Told::Unspooled { .. }
             | Told::WitnessFull { .. } => {}
         }
         Ok(())

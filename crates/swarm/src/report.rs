@@ -61,7 +61,7 @@ impl fmt::Display for Verdict {
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 /// What a campaign must have met at least once (architecture.md section 6).
-pub const REQUIRED: [&str; 20] = [
+pub const REQUIRED: [&str; 22] = [
     "elections",
     "leader changes under load",
     "uncommitted entries truncated",
@@ -74,6 +74,8 @@ pub const REQUIRED: [&str; 20] = [
     "power failures of the whole cluster",
     "loads of tables on disk",
     "tables on disk frozen",
+    "loads from a spool",
+    "starts that applied entries",
     "moves announced",
     "leaders chosen",
     "replicas deleted",

@@ -188,6 +188,7 @@ impl<'a> Run<'a> {
             invitations: Default::default(),
             shadow: Shadow::default(),
             filled: Default::default(),
+            redone: 0,
             events: Vec::new(),
         };
         let mut world = World::new(plan.seed, setup.world, boot);

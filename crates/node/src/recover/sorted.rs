@@ -1,7 +1,9 @@
 //! The records of the log, given to their groups one by one. The log may be larger than memory, so it is read twice:
 //! first for its outline, which says what exists; then whole, while tables on disk go to their engine chunk by chunk.
+//! And once more, if one of those has many entries behind its snapshot (`redo`).
 
 use super::empty_db;
+use super::redo::Redo;
 use crate::api::Config;
 use crate::machine::Machine;
 use crate::message::{GroupId, Lost, Record, Replica};
@@ -12,6 +14,7 @@ use crate::snapshot::Kept;
 use crate::staging::Staging;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::Range;
+use data::Db;
 use stdx::Position;
 use storage::TableId;
 
@@ -71,6 +74,8 @@ pub(super) struct Found {
     pub(super) kept: Kept,
     pub(super) staging: Option<Staging>,
     pub(super) damaged: Option<String>,
+    /// If its entries are applied as they are read: `records` is not complete then.
+    pub(super) redo: Option<Redo>,
 }
 
 /// What the records so far say.
@@ -104,6 +109,50 @@ impl Sorted {
         Sorted { found, moves, ..Sorted::default() }
     }
 
+    /// Chooses the groups whose entries are applied as they are read; whether there are any.
+    pub(crate) fn plan_redo(&mut self, outline: &[(Position, Record)]) -> bool {
+        let (mut marks, mut notes) = (BTreeMap::new(), BTreeMap::<_, BTreeSet<_>>::new());
+        let counts = |id, at| self.found.get(id).is_some_and(|found| found.since <= at);
+        for (at, record) in outline {
+            match record {
+                Record::Raft { group, record: raft::Record::Mark { mark, .. } }
+                    if counts(group, *at) =>
+                {
+                    marks.insert(*group, mark.index);
+                }
+                Record::Applied { group, mark } if counts(group, *at) => {
+                    notes.entry(*group).or_default().insert(mark.index);
+                }
+                _ => {}
+            }
+        }
+        for (id, notes) in notes {
+            let found = self.found.get_mut(&id).expect("it counts");
+            found.redo = marks.get(&id).and_then(|index| Redo::of(*index, &notes));
+        }
+        self.found.values().any(|found| found.redo.is_some())
+    }
+
+    /// Takes the next record of the reading that [`Sorted::plan_redo`] has called for.
+    pub(crate) fn redo(
+        &mut self,
+        config: &Config,
+        (at, record): (Position, Record),
+        engine: &mut Engine<'_>,
+    ) -> Result<(), String> {
+        let (Record::Raft { group, .. } | Record::Applied { group, .. }) = &record else {
+            return Ok(());
+        };
+        let share = self.share(config);
+        let found = self.found.get_mut(group).filter(|found| found.since <= at);
+        found.map_or(Ok(()), |found| found.redo((config, share), (at, record), engine))
+    }
+
+    /// How many bytes each table on disk keeps in memory.
+    fn share(&self, config: &Config) -> u64 {
+        config.tables.cache / self.found.len().max(1) as u64
+    }
+
     /// Takes the next record. Without an engine, tables on disk stay in memory until the node's first steps.
     pub(crate) fn take(
         &mut self,
@@ -120,6 +169,7 @@ impl Sorted {
             // One that is disowned does not come this far.
             Record::Created(_) | Record::Disowned { .. } | Record::Dismissed => {}
             Record::Peer(_) | Record::Noted { .. } | Record::Moves(_) | Record::Cluster(_) => {}
+            Record::Applied { .. } => {}
             Record::Raft { group, record } => match self.found.get_mut(&group) {
                 Some(found) => found.raft_record(at, record, &mut self.logged),
                 None => self.orphaned(group),
@@ -132,7 +182,7 @@ impl Sorted {
             }
             Record::Chunk { group, index, seq, bytes } => {
                 self.logged += bytes.len() as u64;
-                let share = config.tables.cache / self.found.len().max(1) as u64;
+                let share = self.share(config);
                 let Some(found) = self.found.get_mut(&group) else { return Ok(()) };
                 found.chunk(config, at, (index, seq), &bytes);
                 return engine.map_or(Ok(()), |engine| found.spill(share, engine));
@@ -219,6 +269,7 @@ impl Found {
             kept,
             staging,
             damaged,
+            redo: None,
         }
     }
 
@@ -228,6 +279,10 @@ impl Found {
         }
         if let raft::Record::Entries { entries } = &record {
             *logged += entries.iter().map(|e| e.bytes() as u64).sum::<u64>();
+            // The last ones are enough to know where its log ends.
+            if self.redo.is_some() {
+                self.records.clear();
+            }
         }
         if let raft::Record::Mark { mark, .. } = &record {
             // What the log could have released by now; the mark has term and vote.
@@ -297,18 +352,27 @@ impl Found {
     /// Gives the engine what a table on disk has staged beyond about `limit` bytes.
     fn spill(&mut self, limit: u64, engine: &mut Engine<'_>) -> Result<(), String> {
         let staged = self.staging.as_mut().and_then(|it| it.machine_mut().table_mut());
-        let Some(db) = staged else { return Ok(()) };
-        loop {
-            db.trim(limit);
-            let asks = db.take_asks();
-            if asks.is_empty() {
-                return Ok(());
-            }
-            for ask in asks {
-                self.tables.insert(ask.table());
-                let load = engine(ask)?.and_then(|answer| db.answer(answer));
-                assert!(load.is_none(), "a table that is being filled has read something");
-            }
+        staged.map_or(Ok(()), |db| fill(db, Some(limit), &mut self.tables, engine))
+    }
+}
+
+/// Has the engine do all that a table asks, and write what it holds beyond about `limit` bytes. `known` are the tables
+/// that the engine has heard of.
+pub(super) fn fill(
+    db: &mut Db,
+    limit: Option<u64>,
+    known: &mut BTreeSet<TableId>,
+    engine: &mut Engine<'_>,
+) -> Result<(), String> {
+    loop {
+        limit.into_iter().for_each(|limit| db.trim(limit));
+        let asks = db.take_asks();
+        if asks.is_empty() {
+            return Ok(());
+        }
+        for ask in asks {
+            known.insert(ask.table());
+            engine(ask)?.and_then(|answer| db.answer(answer));
         }
     }
 }

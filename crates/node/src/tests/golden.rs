@@ -350,6 +350,19 @@ fn records() -> Vec<(&'static str, Record)> {
         ("noted", Record::Noted { level: 1, vouched: vec![(NodeId(2), Position(300))] }),
         ("disowned", Record::Disowned { by: NodeId(2) }),
         ("chunk", Record::Chunk { group: 1, index: 2, seq: 3, bytes: bytes("chunk") }),
+        (
+            "applied",
+            Record::Applied {
+                group: 1,
+                mark: raft::Mark {
+                    index: 2,
+                    term: 3,
+                    configuration: Box::new(raft::Configuration::of(
+                        [NodeId(4)].into_iter().collect(),
+                    )),
+                },
+            },
+        ),
         ("quorum", Record::Quorum { group: 1, record: clock }),
         ("register", Record::Register { group: 1, record: register }),
         (

@@ -34,23 +34,28 @@ fn lie(record: Record) -> Record {
     }
 }
 
-/// The same records in a log of their own, some of them flipped, each under a checksum that holds.
-fn rewritten(disk: SimDisk, config: LogConfig) -> SimDisk {
+/// What `change` makes of the records, in a log of their own, each under a checksum that holds.
+pub(super) fn changed(
+    disk: SimDisk,
+    config: LogConfig,
+    change: fn(Vec<Record>) -> Vec<Record>,
+) -> SimDisk {
     let (mut old, _) = Log::open(disk, config).unwrap();
     let mut records = Vec::new();
-    old.replay(&mut |at, _, bytes| {
-        records.push((at, wire::decode_all::<Record>(bytes).unwrap()));
-    })
-    .unwrap();
+    old.replay(&mut |_, _, bytes| records.push(wire::decode_all(bytes).unwrap())).unwrap();
     let (mut log, recovery) = Log::open(SimDisk::default(), config).unwrap();
     let mut batch = wire::Batch::new(recovery.next);
-    for (_, record) in records {
-        let record = lie(record);
+    for record in change(records) {
         batch.push(record.group(), |out| wire::Wire::encode(&record, out));
     }
     log.append(&batch).unwrap();
     log.sync().unwrap();
     log.into_disk()
+}
+
+/// The same records, some of them flipped.
+fn rewritten(disk: SimDisk, config: LogConfig) -> SimDisk {
+    changed(disk, config, |records| records.into_iter().map(lie).collect())
 }
 
 impl Trio {

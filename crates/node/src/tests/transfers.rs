@@ -9,7 +9,7 @@ use stdx::Mutant;
 
 impl Trio {
     /// Sets keys through `n` one after the other; the most milliseconds one took.
-    fn sets(&mut self, n: usize, count: usize) -> u64 {
+    pub(super) fn sets(&mut self, n: usize, count: usize) -> u64 {
         let value = "v".repeat(300);
         let set = |trio: &mut Trio, i: usize| {
             let before = trio.now;
@@ -19,12 +19,12 @@ impl Trio {
         (0..count).map(|i| set(self, i)).max().unwrap_or(0)
     }
 
-    fn received(&self, n: usize) -> bool {
+    pub(super) fn received(&self, n: usize) -> bool {
         let received = |event: &Event| matches!(event, Event::Snapshot { received: true, .. });
         self.events.iter().any(|(at, event)| *at == n && received(event))
     }
 
-    fn applied(&self, n: usize) -> u64 {
+    pub(super) fn applied(&self, n: usize) -> u64 {
         self.nodes[n].0.core().groups[&DEFAULT_GROUP].machine.applied()
     }
 }

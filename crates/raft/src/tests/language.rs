@@ -88,7 +88,7 @@ impl Language for Words {
     /// `founded-by 1,2`: the others join later. `prefer 2,2,1`: each mention of a node is one more for its priority.
     /// `declared`: a new group, in which node 1 stands first. `thrifty`: followers are spared for 4 ms. `narrow`: two
     /// messages may be on their way to a follower. `crowded`: the host has many groups at work. `witnesses`: 3
-    /// and 5 are; 1 to 3 found the group.
+    /// and 5 are; 1 to 3 found the group. `spooling`: the host takes entries that leave memory.
     fn config(&self, id: NodeId, nodes: &NodeSet, options: &[String]) -> Config {
         let mut config =
             Config { keep_bytes: 0, planted: self.0, ..Config::new(id, nodes.clone()) };
@@ -98,6 +98,7 @@ impl Language for Words {
             ["one-by-one"] => config.max_append_bytes = 1,
             ["lease"] => config.lease = Some(Drift { ppm: 100_000 }),
             ["thrifty"] => config.spare_for = stdx::Duration::from_millis(4),
+            ["spooling"] => config.spools = true,
             ["crowded"] => config.crowded = true,
             ["witnesses"] => {
                 config.voters = ids("1,2,3").expect("ids");
@@ -134,6 +135,13 @@ impl Language for Words {
             ["step-down"] => Request::StepDown,
             ["compact", upto, of @ ..] => Request::Compact { mark: mark(nodes, upto, of)? },
             ["installed", upto, of @ ..] => Request::Installed { mark: mark(nodes, upto, of)? },
+            ["unspool", upto] => Request::Unspool { upto: number(upto)? },
+            ["entry", payload, "after", prev, "for", to] => {
+                let Mark { term, index, .. } = mark(nodes, prev, &[])?;
+                let kind = Kind::Command(payload.as_bytes().into());
+                let entries = [Entry { term, index: index + 1, kind }].into();
+                Request::Entries { to: NodeId(number(to)?), prev: LogId { term, index }, entries }
+            }
             ["unreachable", peer] => Request::Unreachable { peer: NodeId(number(peer)?) },
             ["chunk", seq, payload, "of", upto, "for", to, "transfer", transfer, rest @ ..] => {
                 let (last, of) = match rest {
@@ -226,6 +234,10 @@ impl Language for Words {
             Output::NeedChunk { to, transfer, seq } => {
                 format!("needs chunk {seq} for {to} (transfer {transfer})")
             }
+            Output::Spool { prev, entries: gone } => {
+                format!("spool {} after {}", entries(gone), id(*prev))
+            }
+            Output::NeedEntries { to, next } => format!("needs entries from {next} on for {to}"),
             Output::TransferOver { to, transfer } => format!("transfer {transfer} to {to} over"),
             Output::Chunk { from, mark, seq, bytes: chunk, last } => format!(
                 "chunk {seq} of {} from {from} `{}`{}",

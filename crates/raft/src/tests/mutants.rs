@@ -26,21 +26,21 @@ fn found(world: World, seed: u64, faults: bool, mutant: Mutant) -> bool {
 #[test]
 fn each_planted_bug_is_found() {
     all_found(&world::MUTANTS, |seed, faults, planted| {
-        world::run(seed, Sort { faults, changes: false, witnesses: false }, planted);
+        world::run(seed, Sort { faults, changes: false, witnesses: false, spools: false }, planted);
     });
 }
 
 #[test]
 fn each_planted_bug_of_changes_is_found() {
     all_found(&world::CHANGE_MUTANTS, |seed, faults, planted| {
-        world::run(seed, Sort { faults, changes: true, witnesses: false }, planted);
+        world::run(seed, Sort { faults, changes: true, witnesses: false, spools: false }, planted);
     });
 }
 
 #[test]
 fn each_planted_bug_of_witnesses_is_found() {
     all_found(&world::WITNESS_MUTANTS, |seed, faults, planted| {
-        world::run(seed, Sort { faults, changes: true, witnesses: true }, planted);
+        world::run(seed, Sort { faults, changes: true, witnesses: true, spools: false }, planted);
     });
 }
 

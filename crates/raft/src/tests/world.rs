@@ -36,6 +36,9 @@ pub(super) struct Seen {
     pub removed: u64,
     /// Elections that a witness has won.
     pub stood_in: u64,
+    /// Entries that came back from a spool; spools that ran full.
+    pub unspooled: u64,
+    pub overrun: u64,
 }
 
 impl Seen {
@@ -54,6 +57,8 @@ impl Seen {
         self.handed_over += other.handed_over;
         self.removed += other.removed;
         self.stood_in += other.stood_in;
+        self.unspooled += other.unspooled;
+        self.overrun += other.overrun;
     }
 }
 
@@ -78,6 +83,9 @@ pub(super) struct Trial {
     contexts: u64,
     /// Some of the messages sent, to come again.
     old: Vec<(NodeId, NodeId, Message)>,
+    /// What each host has spooled, and answers that are on their way from a host's disk.
+    spools: BTreeMap<NodeId, (crate::LogId, Vec<crate::Entry>)>,
+    loads: Vec<(NodeId, Request)>,
     pub seen: Seen,
 }
 
@@ -141,7 +149,7 @@ impl Mood {
 
 impl Trial {
     pub(super) fn new(seed: u64, sort: Sort, planted: Planted) -> Trial {
-        let Sort { faults, changes, witnesses } = sort;
+        let Sort { faults, changes, witnesses, spools } = sort;
         let mut prng = Prng::new(seed);
         let founders: NodeSet = (1..=*prng.pick(&[3, 3, 5])).map(NodeId).collect();
         let spare = if changes { 2 + u64::from(witnesses) } else { 0 };
@@ -156,7 +164,8 @@ impl Trial {
             max_inflight: inflight,
             keep_bytes: keep,
             spare_for: Duration::from_millis(seed % 2 * 40),
-            hold_bytes: if seed.is_multiple_of(3) { 300 } else { usize::MAX },
+            hold_bytes: if seed.is_multiple_of(3) || spools { 300 } else { usize::MAX },
+            spools,
             witnesses: witnesses.then_some(is_witness),
             planted,
             ..Config::new(id, all.clone())
@@ -177,6 +186,8 @@ impl Trial {
             reads: BTreeMap::new(),
             contexts: 0,
             old: Vec::new(),
+            spools: BTreeMap::new(),
+            loads: Vec::new(),
             seen: Seen::default(),
             prng,
             nodes,
@@ -389,6 +400,10 @@ impl Trial {
 
     /// Judges what happened since the last call, and plays the hosts' part.
     fn judge(&mut self) {
+        if !self.loads.is_empty() && self.prng.chance(1, 3) {
+            let (node, answer) = self.loads.remove(0);
+            self.world.request(node, answer);
+        }
         while !self.world.events.is_empty() {
             for event in std::mem::take(&mut self.world.events) {
                 match event {
@@ -483,6 +498,8 @@ impl Trial {
                 let (bytes, last) = ([0u8].as_slice().into(), seq + 1 == CHUNKS || is_hollow);
                 self.world.request(node, Request::Chunk { to, transfer, mark, seq, bytes, last });
             }
+            Output::Spool { prev, entries } => self.spool(node, prev, entries),
+            Output::NeedEntries { to, next } => self.load(node, to, next),
             Output::Chunk { mark, last: true, .. } => {
                 self.world.request(node, Request::Installed { mark });
             }
@@ -500,6 +517,36 @@ impl Trial {
             | Output::Discard { .. }
             | Output::Leader { .. } => {}
         }
+    }
+
+    fn spool(&mut self, node: NodeId, prev: crate::LogId, entries: Vec<crate::Entry>) {
+        const ROOM: u64 = 40;
+        let (first, held) = self.spools.entry(node).or_default();
+        if first.index + held.len() as u64 != prev.index {
+            (*first, *held) = (prev, Vec::new());
+        }
+        held.extend(entries);
+        let upto = (first.index + held.len() as u64).saturating_sub(ROOM);
+        if self.world.core(node).and_then(Raft::spooled).is_some_and(|after| after < upto) {
+            self.seen.overrun += 1;
+            self.world.request(node, Request::Unspool { upto });
+        }
+    }
+
+    /// The answer comes some steps later, perhaps in another term or life.
+    fn load(&mut self, node: NodeId, to: NodeId, next: u64) {
+        assert!(
+            !self.witnesses || !is_witness(to),
+            "entries for a witness, which a mark would serve"
+        );
+        let (first, held) = &self.spools[&node];
+        let at = usize::try_from(next - first.index - 1).expect("small");
+        let before = at.checked_sub(1).map(|before| &held[before]);
+        let prev = before.map_or(*first, |it| crate::LogId { term: it.term, index: it.index });
+        let entries: Vec<_> = held[at..].iter().take(1 + self.prng.index(4)).cloned().collect();
+        assert!(!entries.is_empty(), "{node} asks for {next}, which it has not spooled");
+        self.seen.unspooled += entries.len() as u64;
+        self.loads.push((node, Request::Entries { to, prev, entries }));
     }
 
     /// State machine safety: each index once per life, in order, and the same everywhere.
@@ -675,6 +722,8 @@ pub(super) struct Sort {
     pub changes: bool,
     /// Some replicas have no state.
     pub witnesses: bool,
+    /// Few entries stay in memory, and hosts spool.
+    pub spools: bool,
 }
 
 pub(super) fn run(seed: u64, sort: Sort, planted: Planted) -> Seen {
@@ -685,7 +734,11 @@ pub(super) fn run(seed: u64, sort: Sort, planted: Planted) -> Seen {
 fn random_worlds_are_safe_and_recover() {
     let mut sum = Seen::default();
     for seed in 0..300 {
-        sum.add(&run(seed, Sort { faults: true, changes: false, witnesses: false }, Planted::NONE));
+        sum.add(&run(
+            seed,
+            Sort { faults: true, changes: false, witnesses: false, spools: false },
+            Planted::NONE,
+        ));
     }
     assert!(sum.elections > 300 && sum.committed > 3000 && sum.reads > 300, "{sum:?}");
     assert!(sum.truncated > 20 && sum.installed > 20 && sum.compactions > 300, "{sum:?}");
@@ -697,7 +750,11 @@ fn groups_whose_members_change_are_safe_and_recover() {
     let mut sum = Seen::default();
     for seed in 0..400 {
         let faults = seed % 4 > 0;
-        sum.add(&run(seed, Sort { faults, changes: true, witnesses: false }, Planted::NONE));
+        sum.add(&run(
+            seed,
+            Sort { faults, changes: true, witnesses: false, spools: false },
+            Planted::NONE,
+        ));
     }
     assert!(sum.changes > 600 && sum.joint > 300 && sum.refused > 300, "{sum:?}");
     assert!(sum.handed_over > 100 && sum.removed > 30, "{sum:?}");
@@ -708,16 +765,28 @@ fn groups_whose_members_change_are_safe_and_recover() {
 fn groups_with_a_witness_go_on_with_any_majority() {
     let mut sum = Seen::default();
     for seed in 0..240 {
-        let sort = Sort { faults: seed % 8 > 0, changes: seed % 3 > 0, witnesses: true };
+        let sort =
+            Sort { faults: seed % 8 > 0, changes: seed % 3 > 0, witnesses: true, spools: false };
         sum.add(&run(seed, sort, Planted::NONE));
     }
     assert!(sum.stood_in > 200 && sum.joint > 40 && sum.installed > 100, "{sum:?}");
 }
 
 #[test]
+fn followers_that_are_fed_from_a_spool_get_the_same_log() {
+    let mut sum = Seen::default();
+    for seed in 0..200 {
+        let sort =
+            Sort { faults: true, changes: seed % 2 > 0, witnesses: seed % 5 == 0, spools: true };
+        sum.add(&run(seed, sort, Planted::NONE));
+    }
+    assert!(sum.unspooled > 1_000 && sum.overrun > 20 && sum.installed > 20, "{sum:?}");
+}
+
+#[test]
 fn equal_seeds_give_equal_runs() {
     let digest = |seed| {
-        let sort = Sort { faults: true, changes: true, witnesses: false };
+        let sort = Sort { faults: true, changes: true, witnesses: false, spools: false };
         let mut trial = Trial::new(seed, sort, Planted::NONE);
         let mut into = protocol::Digest::default();
         for _ in 0..1000 {

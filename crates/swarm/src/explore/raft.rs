@@ -124,6 +124,8 @@ impl Told {
             | Output::Refused { .. }
             | Output::ChangeRefused { .. }
             | Output::NeedChunk { .. }
+            | Output::Spool { .. }
+            | Output::NeedEntries { .. }
             | Output::TransferOver { .. }
             | Output::Chunk { .. }
             | Output::Install { .. }

@@ -1,0 +1,170 @@
+//! A start applies entries as it reads them, where they may be too many for memory: those behind the snapshot of a table
+//! on disk, which grow with the time that it takes to write or to send the table.
+//!
+//! Raft keeps no commit index on disk, so such a group notes now and then what it has applied ([`Record::Applied`]). The
+//! snapshot and the entries up to a note are as good as a snapshot up to there, and the core is told of one.
+
+use super::sorted::{Found, fill};
+use crate::api::Config;
+use crate::machine::Machine;
+use crate::message::{GroupId, Record};
+use crate::open::Engine;
+use crate::state::Node;
+use alloc::collections::{BTreeSet, VecDeque};
+use protocol::Effects;
+use raft::{Entry, Kind, Mark};
+use stdx::{Mutant, NodeId, Position};
+
+impl Node {
+    /// Notes what a table on disk has applied, if `least` bytes were committed since the last note.
+    pub(crate) fn note_applied(&mut self, id: GroupId, least: u64, out: &mut Effects<Node>) {
+        let notes = self.level >= crate::level::APPLIED && self.on_disk.contains(&id);
+        let group = self.groups.get_mut(&id).expect("it has applied");
+        if notes && group.unnoted > least && group.machine.applied() > group.raft.mark().index {
+            group.unnoted = 0;
+            out.persist(Record::Applied { group: id, mark: group.applied_mark() });
+        }
+    }
+}
+
+/// One group's log, as far as it is read.
+#[derive(Debug)]
+pub(super) struct Redo {
+    /// The last note that is followed.
+    upto: u64,
+    /// Entries that the state lacks, and where their records stand.
+    tail: VecDeque<(Position, Entry)>,
+    hard: (u64, Option<NodeId>),
+    /// The snapshot or the note that the state has come to.
+    noted: Option<(Position, Mark)>,
+}
+
+impl Redo {
+    /// For a snapshot up to `index` and notes of these indexes, if it is worth a reading of the log. What the last note
+    /// covers stays in memory: followers may lack it, and would need the whole table.
+    pub(super) fn of(index: u64, notes: &BTreeSet<u64>) -> Option<Redo> {
+        let upto = *notes.range(index + 1..).nth_back(1)?;
+        Some(Redo { upto, tail: VecDeque::new(), hard: (0, None), noted: None })
+    }
+
+    /// As the core would replay it. `applied` is where the state is.
+    fn take(&mut self, at: Position, record: raft::Record, applied: u64, config: &Config) {
+        match record {
+            raft::Record::Hard { term, vote } => self.hard = (term, vote),
+            raft::Record::Mark { mark, term, vote, keeps_suffix } => {
+                self.hard = (term, vote);
+                if mark.index == applied {
+                    self.noted = Some((at, mark));
+                }
+                self.tail.retain(|_| keeps_suffix);
+            }
+            raft::Record::Entries { mut entries } => {
+                if config.planted.is(Mutant::RedoReplaced) {
+                    let last = self.tail.back().map_or(0, |(_, last)| last.index);
+                    entries.retain(|entry| entry.index > last);
+                }
+                let first = entries.first().map_or(u64::MAX, |entry| entry.index);
+                self.tail.truncate(self.tail.partition_point(|(_, entry)| entry.index < first));
+                let lacked = entries.into_iter().filter(|entry| entry.index > applied);
+                self.tail.extend(lacked.map(|entry| (at, entry)));
+            }
+        }
+    }
+
+    /// Whether a state at `applied` is to go on to a note. Not if the entries were written once more behind the note
+    /// (`Request::Rewrite`) and are gone before it: a later note takes them then, or the core.
+    fn follows(&self, note: &Mark, applied: u64, config: &Config) -> bool {
+        let are_here = self.tail.front().is_some_and(|(_, first)| first.index == applied + 1);
+        let is_new = (applied + 1..=self.upto).contains(&note.index);
+        is_new && (are_here || config.planted.is(Mutant::RedoBeforeEntries))
+    }
+
+    /// What the core starts from.
+    pub(super) fn records(self) -> Vec<(Position, raft::Record)> {
+        let ((at, mark), (term, vote)) = (self.noted.expect("it was planned by a mark"), self.hard);
+        let tail = Vec::from(self.tail);
+        let entries = tail.chunk_by(|one, next| one.0 == next.0).map(|record| {
+            let entries = record.iter().map(|(_, entry)| entry.clone()).collect();
+            (record[0].0, raft::Record::Entries { entries })
+        });
+        let mark = raft::Record::Mark { mark, term, vote, keeps_suffix: true };
+        entries.chain([(at, mark)]).collect()
+    }
+}
+
+/// Why an entry was not applied.
+enum Failed {
+    /// The replica is not served.
+    Damaged(String),
+    /// The node does not start.
+    Engine(String),
+}
+
+impl Found {
+    /// Takes the next record of the log's last reading, when the snapshot is loaded. `share` bytes of the table stay in
+    /// memory.
+    pub(super) fn redo(
+        &mut self,
+        (config, share): (&Config, u64),
+        (at, record): (Position, Record),
+        engine: &mut Engine<'_>,
+    ) -> Result<(), String> {
+        let (Some(redo), Some(machine), None) = (&mut self.redo, &self.machine, &self.damaged)
+        else {
+            return Ok(());
+        };
+        match record {
+            Record::Raft { record, .. } => redo.take(at, record, machine.applied(), config),
+            Record::Applied { mark, .. } if redo.follows(&mark, machine.applied(), config) => {
+                let upto = mark.index;
+                redo.noted = Some((at, mark));
+                match self.apply(upto, (config, share), engine) {
+                    Ok(()) => {}
+                    Err(Failed::Damaged(place)) => self.damaged = Some(place),
+                    Err(Failed::Engine(error)) => return Err(error),
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn apply(
+        &mut self,
+        upto: u64,
+        (config, share): (&Config, u64),
+        engine: &mut Engine<'_>,
+    ) -> Result<(), Failed> {
+        let (Some(Redo { tail, .. }), Some(machine)) = (&mut self.redo, &mut self.machine) else {
+            return Ok(());
+        };
+        let id = self.info.group;
+        let mut serve = |machine: &mut Machine, limit| {
+            let db = machine.table_mut().expect("only tables on disk are redone");
+            fill(db, limit, &mut self.tables, engine).map_err(Failed::Engine)
+        };
+        for index in machine.applied() + 1..=upto {
+            let damaged =
+                |why: &str| Failed::Damaged(format!("entry {index} of group {id}: {why}"));
+            let next = tail.pop_front_if(|(_, entry)| entry.index == index);
+            let (at, entry) = next.ok_or_else(|| damaged("it is missing"))?;
+            // The core thinks that it is in a snapshot; the next start needs it again.
+            if !config.planted.is(Mutant::ReleaseRedone) {
+                self.kept.first = self.kept.first.min(at);
+            }
+            let Kind::Command(payload) = &entry.kind else {
+                machine.skip(index);
+                continue;
+            };
+            let proposal = crate::seal::open(id, payload, config.planted);
+            let proposal = proposal.map_err(|broken| damaged(&broken.to_string()))?;
+            while machine.prepare_entry(&proposal, tail.iter().map(|(_, it)| it)).is_err() {
+                serve(machine, None)?;
+            }
+            machine.apply(index, &proposal);
+            machine.take_news(); // Told in the life that applied it first.
+            serve(machine, Some(share))?;
+        }
+        Ok(())
+    }
+}

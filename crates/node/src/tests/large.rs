@@ -1,0 +1,280 @@
+//! Tables on disk whose entries do not fit into memory either: those for a follower, and those behind a snapshot.
+
+use super::hostile::small;
+use super::*;
+use crate::message::Record;
+use crate::{DEFAULT_GROUP, Event, LEVEL};
+use alloc::collections::BTreeMap;
+use stdx::Mutant;
+
+/// A table on disk of some 90 KB; 16 KB of entries may stay in memory, and a snapshot takes about five seconds.
+fn large(level: u16, planted: Planted) -> impl Fn(u64) -> Config {
+    move |n| on_disk(Config { level, planted, transfer_rate: 20_000, ..small(4096)(n) })
+}
+
+impl Trio {
+    /// Who leads, and who is cut off from now on.
+    fn with_large_table(level: u16, planted: Planted) -> (Trio, usize, usize) {
+        let mut trio = Trio::with(256 << 10, large(level, planted));
+        trio.sets(0, 1);
+        let leader = trio.led_by().expect("one leads");
+        for keys in (0..300).collect::<Vec<_>>().chunks(10) {
+            let pairs = keys.iter().map(|key| format!(" long{key} {}", "v".repeat(250)));
+            let line = format!("MSET{}", pairs.collect::<String>());
+            assert_eq!(trio.run(leader, 1, &[&line]), "+OK");
+        }
+        trio.turns(500);
+        let lagging = (leader + 1) % 3;
+        trio.cut = Some(NodeId(lagging as u64 + 1));
+        (trio, leader, lagging)
+    }
+
+    fn group(&self, n: usize) -> &crate::Group {
+        &self.nodes[n].0.core().groups[&DEFAULT_GROUP]
+    }
+
+    fn spooled(&self, n: usize) -> u64 {
+        self.group(n).spool.as_ref().map_or(0, |spool| spool.bytes())
+    }
+
+    /// Writes some 10 KB a second until `done`, for at most `seconds`; the most bytes of entries that `n` had in memory.
+    fn writes_until(&mut self, n: usize, seconds: u64, done: impl Fn(&Trio) -> bool) -> usize {
+        let (until, mut most) = (self.now + seconds * 1_000_000_000, 0);
+        while self.now < until && !done(self) {
+            let next = self.now + 40_000_000;
+            let line = format!("SET k{} {}", self.now % 7, "v".repeat(300));
+            assert_eq!(self.run(n, 1, &[&line, "INCR count"]).get(..5), Some("+OK :"));
+            self.turns(usize::try_from(next.saturating_sub(self.now) / 1_000_000).expect("few"));
+            most = most.max(self.group(n).raft.bytes_in_memory());
+        }
+        most
+    }
+
+    fn agrees(&mut self, n: usize, leader: usize) {
+        self.turns(2_000);
+        let state = |n| (self.applied(n), self.group(n).machine.sum());
+        assert_eq!(state(n), state(leader));
+    }
+}
+
+/// Whether a follower catches up while three times as much is written during its snapshot as memory may hold.
+fn catches_up_with_a_busy_table(planted: Planted) -> bool {
+    let (mut trio, leader, lagging) = Trio::with_large_table(LEVEL, planted);
+    trio.sets(leader, 300);
+    trio.cut = None;
+    let is_level = |trio: &Trio| trio.applied(lagging) + 10 > trio.applied(leader);
+    let in_memory = trio.writes_until(leader, 20, is_level);
+    if !is_level(&trio) {
+        return false;
+    }
+    assert!(trio.received(lagging), "no snapshot was needed");
+    assert!(in_memory < 3 * 4096, "{in_memory} bytes of entries in memory");
+    assert!(!trio.events.iter().any(|(_, event)| matches!(event, Event::Outrun { .. })));
+    trio.agrees(lagging, leader);
+    assert_eq!(trio.group(leader).tables.len(), 1, "the spool's file is still there");
+    true
+}
+
+#[test]
+fn a_busy_table_that_is_larger_than_memory_reaches_its_follower() {
+    assert!(catches_up_with_a_busy_table(Planted::NONE));
+    assert!(!catches_up_with_a_busy_table(Planted::one(Mutant::NoSpool)));
+}
+
+#[test]
+fn a_follower_that_was_away_for_a_while_needs_no_snapshot_of_a_large_table() {
+    let (mut trio, leader, lagging) = Trio::with_large_table(LEVEL, Planted::NONE);
+    trio.sets(leader, 150);
+    assert!(trio.spooled(leader) > 40_000 && trio.group(leader).snapshots > 0);
+    trio.cut = None;
+    trio.agrees(lagging, leader);
+    assert!(!trio.received(lagging));
+    assert_eq!(trio.spooled(leader), 0);
+}
+
+/// The longest spool for a follower that stays away, in percent of the state.
+fn spool_for_one_who_stays_away(planted: Planted) -> u64 {
+    let (mut trio, leader, _) = Trio::with_large_table(LEVEL, planted);
+    let mut most = 0;
+    for _ in 0..40 {
+        trio.sets(leader, 10);
+        most = most.max(100 * trio.spooled(leader) / trio.group(leader).machine.bytes());
+    }
+    let told = trio.events.iter().filter(|(_, event)| matches!(event, Event::Unspooled { .. }));
+    let ended = (told.count(), trio.group(leader).tables.len()) == (1, 1);
+    assert_eq!(ended, planted == Planted::NONE, "the operator hears of it once, and the file goes");
+    most
+}
+
+#[test]
+fn a_spool_is_never_longer_than_the_state() {
+    assert!((90..=101).contains(&spool_for_one_who_stays_away(Planted::NONE)));
+    assert!(spool_for_one_who_stays_away(Planted::one(Mutant::SpoolForEver)) > 110);
+}
+
+#[test]
+fn a_transfer_ends_when_the_engine_is_too_slow_for_its_spool() {
+    let (mut trio, leader, lagging) = Trio::behind_a_long_transfer(LEVEL, Planted::NONE, 8_000);
+    let is_outrun = |trio: &Trio| trio.events.iter().any(|it| matches!(it.1, Event::Outrun { .. }));
+    for _ in 0..80 {
+        trio.engines[leader].1.iter_mut().for_each(|(heard, _)| *heard = u64::MAX);
+        trio.commands(leader, 1, &[&format!("SET count {}", "v".repeat(300))]);
+        trio.turns(4);
+    }
+    assert!(is_outrun(&trio) && trio.spooled(leader) == 0);
+    trio.engines[leader].1.iter_mut().for_each(|(heard, _)| *heard = 0);
+    trio.turns(12_000);
+    trio.agrees(lagging, leader);
+}
+
+impl Trio {
+    /// So many bytes of entries follow the snapshot of a leader that is sending another: who leads, and who is sent it.
+    fn behind_a_long_transfer(level: u16, planted: Planted, bytes: usize) -> (Trio, usize, usize) {
+        let (mut trio, leader, lagging) = Trio::with_large_table(level, planted);
+        trio.sets(leader, 300);
+        trio.cut = None;
+        let is_far = |trio: &Trio| trio.spooled(leader) > bytes as u64;
+        trio.writes_until(leader, 20, is_far);
+        assert!(!trio.received(lagging) && is_far(&trio));
+        (trio, leader, lagging)
+    }
+
+    /// Starts `n` again; whether its keyspace is served, and holds what that of the leader does.
+    fn comes_back(
+        &mut self,
+        n: usize,
+        planted: Planted,
+        change: fn(SimDisk, LogConfig) -> SimDisk,
+    ) -> bool {
+        if !self.restart_on(n, large(LEVEL, planted)(n as u64 + 1), change).is_empty() {
+            return false;
+        }
+        self.turns(1_500);
+        let other = (0..3).filter(|it| *it != n).max_by_key(|it| self.applied(*it)).expect("two");
+        let state = |n| (self.applied(n), self.group(n).machine.sum());
+        state(n) == state(other)
+    }
+}
+
+/// How many bytes of entries a leader holds when it starts again late in a transfer.
+fn held_at_a_start(level: u16) -> usize {
+    let (mut trio, leader, _) = Trio::behind_a_long_transfer(level, Planted::NONE, 40_000);
+    let count = trio.run(leader, 1, &["GET count"]);
+    let config = large(level, Planted::NONE)(leader as u64 + 1);
+    assert_eq!(trio.restart_on(leader, config, |disk, _| disk), []);
+    let held = trio.group(leader).raft.bytes_in_memory();
+    trio.turns(1_000);
+    trio.agrees(leader, trio.led_by().expect("one leads"));
+    assert_eq!(trio.run(leader, 1, &["GET count"]), count);
+    held
+}
+
+#[test]
+fn a_start_does_not_hold_all_entries_behind_the_snapshot_of_a_table_on_disk() {
+    let (with_notes, without) =
+        (held_at_a_start(LEVEL), held_at_a_start(crate::level::APPLIED - 1));
+    assert!(with_notes < 3 * 4096 && without > 40_000, "{with_notes} and {without} bytes");
+}
+
+/// A leader that is cut off appends what the next one replaces, and starts again before it has a snapshot of that.
+fn skips_what_was_replaced(planted: Planted) -> bool {
+    let (mut trio, deposed, _) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = Some(NodeId(deposed as u64 + 1));
+    trio.commands(deposed, 2, &["SET replaced 1"]);
+    trio.turns(1_500);
+    trio.ask(deposed, Request::Closed { conn: ConnId(2) });
+    trio.turns(1);
+    trio.cut = None;
+    trio.turns(200);
+    let leader = trio.led_by().expect("another leads");
+    trio.sets(leader, 50);
+    trio.comes_back(deposed, planted, |disk, _| disk)
+}
+
+#[test]
+fn a_start_does_not_apply_entries_that_were_replaced() {
+    assert!(skips_what_was_replaced(Planted::NONE));
+    assert!(!skips_what_was_replaced(Planted::one(Mutant::RedoReplaced)));
+}
+
+/// As after `Request::Rewrite`, once the older records are released: all entries stand behind the notes of them.
+fn with_entries_last(disk: SimDisk, config: LogConfig) -> SimDisk {
+    seals::changed(disk, config, |mut records| {
+        records.sort_by_key(|it| {
+            matches!(
+                it,
+                Record::Raft { group: DEFAULT_GROUP, record: raft::Record::Entries { .. } }
+            )
+        });
+        let marked = records.iter().rev().find_map(|it| match it {
+            Record::Raft { group: DEFAULT_GROUP, record: raft::Record::Mark { mark, .. } } => {
+                Some(mark.index)
+            }
+            _ => None,
+        });
+        for record in &mut records {
+            if let Record::Raft { group: DEFAULT_GROUP, record } = record
+                && let raft::Record::Entries { entries } = record
+            {
+                entries.retain(|entry| Some(entry.index) > marked);
+            }
+        }
+        records
+    })
+}
+
+#[test]
+fn a_note_may_stand_before_its_entries() {
+    for planted in [Planted::NONE, Planted::one(Mutant::RedoBeforeEntries)] {
+        let (mut trio, leader, _) = Trio::behind_a_long_transfer(LEVEL, planted, 20_000);
+        let (last, config) = (trio.group(leader).raft.last_index(), large(LEVEL, planted));
+        let told = trio.restart_on(leader, config(leader as u64 + 1), with_entries_last);
+        assert_eq!(told.is_empty(), planted == Planted::NONE, "{told:?}");
+        assert!(!told.is_empty() || trio.group(leader).raft.last_index() == last);
+    }
+}
+
+/// A snapshot is begun while entries wait to be applied. Whether a start that has applied those keeps their
+/// records, which stand before the snapshot's.
+fn keeps_what_it_has_applied(planted: Planted) -> bool {
+    let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = None;
+    let before = trio.group(follower).snapshots;
+    let mut key = 0..;
+    let mut burst = |trio: &mut Trio| {
+        for (conn, key) in (1..=2).zip(&mut key) {
+            trio.commands(leader, conn, &[&format!("SET long{} {}", key % 300, "w".repeat(250))]);
+            trio.turns(6);
+        }
+    };
+    while trio.group(follower).snapshots < before + 2 {
+        burst(&mut trio);
+    }
+    let config = large(LEVEL, planted)(follower as u64 + 1);
+    assert_eq!(trio.restart_on(follower, config, |disk, _| disk), []);
+    let (kept, mark) =
+        (trio.group(follower).oldest_record(), trio.group(follower).raft.mark().index);
+    let config = LogConfig { segment_bytes: 256 << 10, ..LogConfig::default() };
+    let (mut log, _) = Log::open(trio.nodes.remove(follower).1.into_disk(), config).unwrap();
+    let (mut marked, mut places) = (0, BTreeMap::new());
+    let read = log.replay(&mut |at, _, bytes| {
+        let Ok(Record::Raft { group: DEFAULT_GROUP, record }) = wire::decode_all(bytes) else {
+            return;
+        };
+        match record {
+            raft::Record::Mark { mark, .. } => marked = mark.index,
+            raft::Record::Entries { entries } => {
+                places.extend(entries.iter().map(|it| (it.index, at)));
+            }
+            raft::Record::Hard { .. } => {}
+        }
+    });
+    assert!(read.is_ok() && (1..mark).contains(&marked), "the start has applied nothing");
+    kept <= places[&(marked + 1)]
+}
+
+#[test]
+fn entries_that_a_start_has_applied_stay_in_the_log() {
+    assert!(keeps_what_it_has_applied(Planted::NONE));
+    assert!(!keeps_what_it_has_applied(Planted::one(Mutant::ReleaseRedone)));
+}
