@@ -3,7 +3,8 @@
 //!
 //! | section | what | file |
 //! | --- | --- | --- |
-//! | figure 3.1 | the arrows, requests, outputs | `message` |
+//! | figure 3.1 | the arrows | `message` |
+//! | | requests and outputs; why an input changed nothing | `host`, `ignored` |
 //! | figure 3.1 | entries, marks, records | `entry` |
 //! | figure 3.1 | the state, its roles, its invariants | `state` |
 //! | 3.3 | terms: what every message passes first; the table of all that can happen | `step` |
@@ -55,6 +56,8 @@ mod entry;
 mod follow;
 mod follower_read;
 mod handover;
+mod host;
+mod ignored;
 mod lease;
 mod log;
 mod membership;
@@ -77,6 +80,8 @@ mod tests;
 pub use config::{Config, Inflight};
 pub use configuration::Configuration;
 pub use entry::{Entry, Kind, LogId, Mark, Record};
+pub use host::{Output, Refusal, Request};
+pub use ignored::Ignored;
 pub use lease::Drift;
-pub use message::{Message, Output, Refusal, Request};
-pub use state::{Ignored, Raft};
+pub use message::Message;
+pub use state::Raft;

@@ -34,8 +34,8 @@ impl Raft {
         self.staged = Some((index, next));
     }
 
-    /// What the log may keep in memory: followers that take entries, or will after their snapshot, must find them, unless
-    /// they are spooled.
+    /// What the log may keep in memory: followers that take entries, or will after their snapshot, must find them
+    /// there or in the spool.
     pub(crate) fn room(&self) -> Room {
         let needed = |progress: &Progress| match &progress.flow {
             Flow::Replicate { .. } => Some(progress.matched),

@@ -40,7 +40,7 @@ impl Raft {
         self.spooled().filter(|_| self.spools_for(peer)).unwrap_or(self.log.base().index)
     }
 
-    /// Entries after this index are kept for a follower, whether it answers or not: the host says when they are too many.
+    /// Entries after this index are kept for a follower, whether it answers or not. The host sets the limit.
     fn owed(&self) -> Option<u64> {
         let followers = self.leads()?.followers.iter().filter(|(id, _)| self.spools_for(**id));
         followers.filter_map(|(id, it)| it.has().filter(|has| *has >= self.reach(*id))).min()
@@ -50,16 +50,19 @@ impl Raft {
     pub(crate) fn trim(&mut self, out: &mut Effects<Raft>) {
         let owed = self.owed();
         if let Some((prev, entries)) = self.log.trim(self.room(), owed) {
+            assert!(self.log.base().index <= self.commit, "spooled, and not committed");
             out.output_early(Output::Spool { prev, entries }); // Early: they are committed.
         }
         let base = self.log.base().index;
         if let Ok(leader) = self.leader_mut() {
+            assert!(owed.is_none() || owed >= leader.spooled, "the spool grows backwards");
             leader.spooled = owed.filter(|owed| *owed < base);
         }
     }
 
     /// Asks the host for the entries that `peer` gets next, once.
     pub(crate) fn fetch(&mut self, peer: NodeId, next: u64, out: &mut Effects<Raft>) {
+        assert!(self.reach(peer) < next && next <= self.log.base().index, "{next} is not spooled");
         let leader = self.leader_mut().expect("it feeds");
         let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
         if progress.fetched.replace(next) != Some(next) {

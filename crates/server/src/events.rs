@@ -59,17 +59,8 @@ pub(crate) fn report(event: Event) {
             bytes,
             "the witness has no room for more: bring back the replica that is away, or raise `memory` here"
         ),
-        Event::Clock { ahead_ms: Some(ahead_ms) } => error!(
-            ahead_ms,
-            "the clock of this node is wrong: it leads nothing, and stamps no writes; see to its time service"
-        ),
-        Event::Clock { ahead_ms: None } => warn!("the clock of this node is right again"),
-        Event::ClockRate { node, faster_ppm: Some(faster_ppm) } => {
-            error!(%node, faster_ppm, "its clock runs apart from the one here: no lease rests on it");
-        }
-        Event::ClockRate { node, .. } => {
-            warn!(%node, "its clock runs as the one here again");
-        }
+        Event::Clock { ahead_ms } => clock(ahead_ms),
+        Event::ClockRate { node, faster_ppm } => clock_rate(node, faster_ppm),
         Event::SumWrong { keyspace } => {
             error!(keyspace, "the digest of a table was not that of its entries; made anew");
         }
@@ -79,6 +70,25 @@ pub(crate) fn report(event: Event) {
         Event::Damaged { keyspace, place } => {
             error!(keyspace, place, "damaged: replica not served");
         }
+    }
+}
+
+fn clock(ahead_ms: Option<i64>) {
+    match ahead_ms {
+        Some(ahead_ms) => error!(
+            ahead_ms,
+            "the clock of this node is wrong: it leads nothing, and stamps no writes; see to its time service"
+        ),
+        None => warn!("the clock of this node is right again"),
+    }
+}
+
+fn clock_rate(node: NodeId, faster_ppm: Option<i64>) {
+    match faster_ppm {
+        Some(faster_ppm) => {
+            error!(%node, faster_ppm, "its clock runs apart from the one here: no lease rests on it");
+        }
+        None => warn!(%node, "its clock runs as the one here again"),
     }
 }
 

@@ -1,8 +1,8 @@
-//! A start applies entries as it reads them, where they may be too many for memory: those behind the snapshot of a table
-//! on disk, which grow with the time that it takes to write or to send the table.
+//! A start applies entries as it reads them, where they may be too many for memory: those behind the snapshot of a
+//! table on disk, which grow with the time that it takes to write or to send the table.
 //!
-//! Raft keeps no commit index on disk, so such a group notes now and then what it has applied ([`Record::Applied`]). The
-//! snapshot and the entries up to a note are as good as a snapshot up to there, and the core is told of one.
+//! Raft keeps no commit index on disk, so such a group notes now and then what it has applied ([`Record::Applied`]).
+//! The snapshot and the entries up to a note are as good as a snapshot up to there, and the core is told of one.
 
 use super::sorted::{Found, fill};
 use crate::api::Config;

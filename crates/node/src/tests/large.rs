@@ -37,7 +37,7 @@ impl Trio {
         self.group(n).spool.as_ref().map_or(0, |spool| spool.bytes())
     }
 
-    /// Writes some 10 KB a second until `done`, for at most `seconds`; the most bytes of entries that `n` had in memory.
+    /// Writes some 10 KB a second until `done`, for at most `seconds`; the most bytes of entries that `n` held.
     fn writes_until(&mut self, n: usize, seconds: u64, done: impl Fn(&Trio) -> bool) -> usize {
         let (until, mut most) = (self.now + seconds * 1_000_000_000, 0);
         while self.now < until && !done(self) {
