@@ -190,7 +190,7 @@ impl Node {
             Some(machine) => machine,
             None => self.first_machine(&found.info),
         };
-        let records = found.redo.map_or(found.records, redo::Redo::records);
+        let records = found.redo.map_or(found.records, |redo| redo.records(self.config.planted));
         let raft_config = self.raft_config(&found.info);
         let rng = self.rng.fork(id);
         self.rng.next_u64();

@@ -1,5 +1,4 @@
-//! Entries that have left memory while a follower lacks them (section 5.1 lets a leader keep them "for slow
-//! followers", and does not say where).
+//! Entries that have left memory while a follower lacks them.
 //!
 //! A follower that is sent a snapshot needs all that is written meanwhile. Where the state is larger than memory, so is
 //! that. A leader whose host *spools* ([`crate::Config::spools`]) hands such entries over as they leave its log, and

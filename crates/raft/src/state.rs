@@ -226,6 +226,11 @@ impl Raft {
         self.term
     }
 
+    /// Whom it has voted for in that term.
+    pub fn vote(&self) -> Option<NodeId> {
+        self.vote
+    }
+
     /// Who leads this term, if known.
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {

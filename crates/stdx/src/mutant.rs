@@ -369,6 +369,8 @@ pub enum Mutant {
     ReleaseRedone,
     /// node: a start takes entries for missing that were written once more behind the note of them.
     RedoBeforeEntries,
+    /// node: a start that applies entries forgets whom its replica has voted for.
+    RedoForgetsVote,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

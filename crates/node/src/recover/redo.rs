@@ -13,7 +13,7 @@ use crate::state::Node;
 use alloc::collections::{BTreeSet, VecDeque};
 use protocol::Effects;
 use raft::{Entry, Kind, Mark};
-use stdx::{Mutant, NodeId, Position};
+use stdx::{Mutant, NodeId, Planted, Position};
 
 impl Node {
     /// Notes what a table on disk has applied, if `least` bytes were committed since the last note.
@@ -22,7 +22,10 @@ impl Node {
         let group = self.groups.get_mut(&id).expect("it has applied");
         if notes && group.unnoted > least && group.machine.applied() > group.raft.mark().index {
             group.unnoted = 0;
-            out.persist(Record::Applied { group: id, mark: group.applied_mark() });
+            let mark = group.applied_mark();
+            // A start applies what a note names without asking anybody.
+            assert!(mark.index <= group.raft.commit_index(), "a note of what is not committed");
+            out.persist(Record::Applied { group: id, mark });
         }
     }
 }
@@ -80,13 +83,14 @@ impl Redo {
     }
 
     /// What the core starts from.
-    pub(super) fn records(self) -> Vec<(Position, raft::Record)> {
+    pub(super) fn records(self, planted: Planted) -> Vec<(Position, raft::Record)> {
         let ((at, mark), (term, vote)) = (self.noted.expect("it was planned by a mark"), self.hard);
         let tail = Vec::from(self.tail);
         let entries = tail.chunk_by(|one, next| one.0 == next.0).map(|record| {
             let entries = record.iter().map(|(_, entry)| entry.clone()).collect();
             (record[0].0, raft::Record::Entries { entries })
         });
+        let vote = vote.filter(|_| !planted.is(Mutant::RedoForgetsVote));
         let mark = raft::Record::Mark { mark, term, vote, keeps_suffix: true };
         entries.chain([(at, mark)]).collect()
     }

@@ -92,6 +92,22 @@ fn a_follower_that_was_away_for_a_while_needs_no_snapshot_of_a_large_table() {
     assert_eq!(trio.spooled(leader), 0);
 }
 
+/// Else it keeps all entries since its snapshot in memory, for the next backup.
+#[test]
+fn a_leader_that_was_backed_up_spools_during_a_long_transfer() {
+    let (mut trio, leader, lagging) = Trio::with_large_table(LEVEL, Planted::NONE);
+    trio.sets(leader, 300);
+    trio.turns(10_000); // Until its own snapshots are over.
+    trio.run(leader, 2, &["ATOLL BACKUP BEGIN default", "ATOLL BACKUP END"]);
+    assert!(trio.group(leader).backed_up);
+    trio.cut = None;
+    trio.turns(500);
+    let is_long = |trio: &Trio| trio.group(leader).raft.log_bytes() > 35_000;
+    let in_memory = trio.writes_until(leader, 20, is_long);
+    assert!(is_long(&trio) && !trio.received(lagging), "no long transfer");
+    assert!(in_memory < 7 * 4096, "{in_memory} bytes of entries in memory");
+}
+
 /// The longest spool for a follower that stays away, in percent of the state.
 fn spool_for_one_who_stays_away(planted: Planted) -> u64 {
     let (mut trio, leader, _) = Trio::with_large_table(LEVEL, planted);
@@ -195,6 +211,27 @@ fn skips_what_was_replaced(planted: Planted) -> bool {
 fn a_start_does_not_apply_entries_that_were_replaced() {
     assert!(skips_what_was_replaced(Planted::NONE));
     assert!(!skips_what_was_replaced(Planted::one(Mutant::RedoReplaced)));
+}
+
+/// A follower is elected, and starts again before it has written a snapshot in its term.
+fn remembers_its_vote(planted: Planted) -> bool {
+    let (mut trio, deposed, _) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = Some(NodeId(deposed as u64 + 1));
+    trio.turns(1_500);
+    let leader = trio.led_by().expect("another leads");
+    trio.sets(leader, 50);
+    let hard = |trio: &Trio| (trio.group(leader).raft.term(), trio.group(leader).raft.vote());
+    let before = hard(&trio);
+    assert!(leader != deposed && before.1.is_some());
+    let config = large(LEVEL, planted)(leader as u64 + 1);
+    assert_eq!(trio.restart_on(leader, config, |disk, _| disk), []);
+    hard(&trio) == before
+}
+
+#[test]
+fn a_start_that_applies_entries_keeps_term_and_vote() {
+    assert!(remembers_its_vote(Planted::NONE));
+    assert!(!remembers_its_vote(Planted::one(Mutant::RedoForgetsVote)));
 }
 
 /// As after `Request::Rewrite`, once the older records are released: all entries stand behind the notes of them.
