@@ -71,6 +71,17 @@ wire_enum!(Export, version 1 {
     5 => Hold { millis },
 });
 
+/// What backups want of a replica's log, which they get from memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum BackedUp {
+    /// Nothing.
+    Never,
+    /// The next one wants what was written since the last.
+    Asked,
+    /// The state was copied since its last snapshot: all that was written meanwhile is wanted, however long that took.
+    Copied,
+}
+
 /// A position in a group's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Place {
@@ -125,7 +136,7 @@ impl Node {
     /// Answers a step, once the read that carries it is confirmed and the state has reached it.
     pub(crate) fn export(&mut self, now: Now, id: GroupId, export: &Export) -> Outcome {
         if let Some(group) = self.groups.get_mut(&id) {
-            group.backed_up = true;
+            group.backed_up = group.backed_up.max(BackedUp::Asked);
         }
         let reply = match export {
             Export::Begin { backup } => self.export_begin(now, id, *backup),

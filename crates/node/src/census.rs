@@ -65,7 +65,8 @@ pub(crate) struct Census {
 pub(crate) struct Counted {
     leader: Option<NodeId>,
     pin: u64,
-    bytes: u64,
+    /// What it takes to write it anew.
+    pub(crate) bytes: u64,
 }
 
 impl Census {

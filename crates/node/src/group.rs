@@ -1,6 +1,7 @@
 //! A replica of one group: its consensus core, its state, and what waits between the two.
 
 use crate::api::ReplicaStatus;
+use crate::backup::BackedUp;
 use crate::census::Counted;
 use crate::compare::Compared;
 use crate::gather::Rounds;
@@ -54,6 +55,8 @@ pub struct Group {
     pub(crate) spool: Option<Box<Spool>>,
     /// Bytes of entries that were committed since the log last said how much is applied.
     pub(crate) unnoted: u64,
+    /// Bytes of entries behind its last snapshot that its start has applied: the core knows nothing of them.
+    pub(crate) redone: u64,
     /// Which records are still needed.
     pub(crate) kept: Kept,
     /// Bytes of entries that followed its last snapshot when that was done.
@@ -62,8 +65,8 @@ pub struct Group {
     pub(crate) carried: u64,
     /// Whether it holds what the others hold.
     pub(crate) compared: Compared,
-    /// Whether a backup was made from here: the next one wants what was written since.
-    pub(crate) backed_up: bool,
+    /// Whether a backup was made from here.
+    pub(crate) backed_up: BackedUp,
     /// Whether an operator has said that this replica, which leads, is to.
     pub(crate) chosen: bool,
     /// Whether the operator has heard that this replica, a witness, has no room.
@@ -209,11 +212,12 @@ impl Group {
             staging: None,
             spool: None,
             unnoted: 0,
+            redone: 0,
             kept,
             meanwhile: 0,
             carried: 0,
             compared: Compared::default(),
-            backed_up: false,
+            backed_up: BackedUp::Never,
             chosen: false,
             told_full: false,
             led_since: Instant::default(),

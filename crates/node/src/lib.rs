@@ -30,6 +30,7 @@
 //! | `notify` | changes of keys are published |
 //! | `expiry` | a leader commits the time when a key is due |
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
+//! | `compaction` | when a snapshot is due, and how much log stays in memory |
 //! | `snapshot`, `staging` | written and sent, received; which records may go |
 //! | `spool` | entries on disk, for followers that are far behind a table that is there too |
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
@@ -61,6 +62,7 @@ mod backup;
 mod catalog;
 mod census;
 mod clocks;
+mod compaction;
 mod compare;
 pub mod contract;
 mod damage;

@@ -190,6 +190,8 @@ impl Node {
             Some(machine) => machine,
             None => self.first_machine(&found.info),
         };
+        let counts = !self.config.planted.is(Mutant::ForgetRedone);
+        let redone = found.redo.as_ref().filter(|_| counts).map_or(0, |redo| redo.bytes);
         let records = found.redo.map_or(found.records, |redo| redo.records(self.config.planted));
         let raft_config = self.raft_config(&found.info);
         let rng = self.rng.fork(id);
@@ -203,14 +205,8 @@ impl Node {
             raft.has_staged(staging.reached());
         }
         self.timers.set(Timer::Raft(id), raft.deadline());
-        self.hold(
-            id,
-            Group {
-                staging,
-                tables: found.tables,
-                ..Group::new(found.info, raft, machine, found.kept)
-            },
-        );
+        let new = Group::new(found.info, raft, machine, found.kept);
+        self.hold(id, Group { staging, redone, tables: found.tables, ..new });
     }
 
     fn first_machine(&mut self, info: &Replica) -> Machine {

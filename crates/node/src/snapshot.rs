@@ -1,11 +1,12 @@
 //! Snapshots: written to the node's log, sent to a lagging follower, received and staged; and which records of
-//! the log may go.
+//! the log may go. When one is due, `compaction` says.
 //!
 //! A snapshot is a sequence of `Chunk` records followed by raft's `Mark` record: it counts from the moment the
 //! mark is durable, and because the log keeps the order, the chunks are then durable as well. A chunk follows
 //! when the one before it is durable, so a snapshot never holds more than one chunk of the log's bandwidth.
 
 use crate::api::Event;
+use crate::backup::BackedUp;
 use crate::machine::Machine;
 use crate::message::{Content, GroupId, Record};
 use crate::seal::Chunks;
@@ -14,12 +15,6 @@ use protocol::{Effects, Input};
 use raft::Mark;
 use stdx::{Bytes, Mutant, NodeId, Now, Position};
 use storage::Lookup;
-
-/// A log may grow by so many times the state while a view is frozen for a follower.
-const TOO_LONG: u64 = 4;
-
-/// Log of so many bytes stays in memory however small the state is.
-const HOLD: u64 = 16 << 20;
 
 /// Chunks that this node writes for itself are smaller by so much: no round trip goes by between two, and while one is
 /// made nobody is served.
@@ -67,7 +62,8 @@ impl View {
         matches!(self.purpose, Purpose::Backup { .. })
     }
 
-    fn is_sent(&self) -> bool {
+    /// Whether it was frozen for a follower.
+    pub(crate) fn is_sent(&self) -> bool {
         matches!(self.purpose, Purpose::Send { .. })
     }
 
@@ -143,84 +139,7 @@ impl Kept {
     }
 }
 
-/// How much log stays in memory beside a state of so many bytes: a follower that lacks more than a fair part of the
-/// state is served sooner by a snapshot.
-fn hold(state: u64, floor: u64) -> usize {
-    const PART: u64 = 4;
-    usize::try_from((state / PART).max(floor.min(HOLD))).unwrap_or(usize::MAX)
-}
-
 impl Node {
-    /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node. What was
-    /// logged while the last one was written does not count: else a large table on disk would be frozen for one after
-    /// the other, and never for a follower or a backup.
-    pub(crate) fn maybe_snapshot(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let floor = self.config.snapshot_bytes;
-        let limit = self.cache_limit();
-        if !self.groups.contains_key(&id) {
-            return;
-        }
-        let (in_memory, in_all) = self.patience(id);
-        let group = self.groups.get_mut(&id).expect("just seen");
-        group.drop_overtaken();
-        let excused = if self.config.planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
-        let log = group.raft.log_bytes().saturating_sub(excused) as u64;
-        let state = group.snapshot_after(limit);
-        let least = floor.max(state);
-        let sends = group.view.as_deref().is_some_and(View::is_sent) && log > in_memory;
-        let keeps_all = group.backed_up && !sends || group.is_being_rebuilt();
-        group.raft.set_hold(if keeps_all { usize::MAX } else { hold(state, floor) });
-        let outweighs = log > least;
-        if log > in_all {
-            self.give_up_sending(id, log, out);
-        }
-        self.note_applied(id, least, out);
-        let group = &self.groups[&id];
-        if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
-            self.write_snapshot(id, out);
-        }
-        self.watch_pins(now);
-        if let Some(pinning) = self.pinning(floor)
-            && self.is_unoccupied(pinning)
-        {
-            self.move_on(now, pinning, out);
-        }
-    }
-
-    /// How many bytes of a group's entries may be kept for a follower: in memory, and with those in the spool.
-    pub(crate) fn patience(&self, id: GroupId) -> (u64, u64) {
-        let group = &self.groups[&id];
-        let least = self.config.snapshot_bytes.max(group.snapshot_after(self.cache_limit()));
-        let spooled =
-            if self.config.planted.is(Mutant::NoSpool) { 0 } else { group.machine.bytes() };
-        (TOO_LONG * least, spooled.max(TOO_LONG * least))
-    }
-
-    /// An idle group writes what it has once more, further on in the log: its state, and the entries after that, which
-    /// without a majority it may never get to apply. Those go in one record, so not if they are too many.
-    fn move_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let (first, logged, group) = (out.reached(), self.logged, &self.groups[&id]);
-        let after = group.machine.applied();
-        let open = group.raft.entries().filter(|entry| entry.index > after);
-        let bytes: u64 = open.map(|entry| entry.bytes() as u64).sum();
-        if bytes <= 2 * self.config.snapshot_bytes && (bytes > 0 || after == 0) {
-            self.drive(now, id, Input::Request(raft::Request::Rewrite { after }), out);
-        }
-        let carried = self.logged - logged;
-        self.groups.get_mut(&id).expect("just seen").carried = carried;
-        match after {
-            0 => self.keep_from(id, first, carried, out), // Its state is that of a new replica.
-            _ => self.write_snapshot(id, out),
-        }
-    }
-
-    /// Writes a snapshot if one may be written: what is in memory is not what the log would bring back.
-    pub(crate) fn snapshot_now(&mut self, id: GroupId, out: &mut Effects<Node>) {
-        if self.may_freeze(id) {
-            self.write_snapshot(id, out);
-        }
-    }
-
     /// Ends a transfer whose follower is too slow for what is written meanwhile: our own snapshot cannot be
     /// written while a view is frozen for it, and the log would grow for as long as it likes. The core starts over.
     pub(crate) fn give_up_sending(&mut self, id: GroupId, logged: u64, out: &mut Effects<Node>) {
@@ -238,27 +157,6 @@ impl Node {
         Node::event(out, Event::Outrun { keyspace, node, sent, logged });
         group.view = None;
         group.machine.thaw();
-    }
-
-    fn may_freeze(&mut self, id: GroupId) -> bool {
-        self.is_unoccupied(id) && self.groups[&id].machine.applied() > 0
-    }
-
-    /// Whether a group's state is sound, and no snapshot of it or for it is under way.
-    fn is_unoccupied(&mut self, id: GroupId) -> bool {
-        let group = self.groups.get_mut(&id).expect("just seen");
-        group.drop_overtaken();
-        group.view.is_none()
-            && !group.is_quarantined()
-            && group.staging.is_none()
-            && group.machine.applied() >= group.raft.mark().index
-    }
-
-    /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all
-    /// states anew then costs a quarter of what was logged at most.
-    fn pinning(&self, floor: u64) -> Option<GroupId> {
-        let (state, oldest, id) = self.census.oldest()?;
-        (self.logged - oldest > (2 * floor).max(4 * state)).then_some(id)
     }
 
     fn freeze(&mut self, id: GroupId, purpose: Purpose) {
@@ -284,9 +182,13 @@ impl Node {
     /// Freezes a view for a backup.
     pub(crate) fn freeze_for(&mut self, id: GroupId, backup: u64) {
         self.freeze(id, Purpose::Backup { backup });
+        if !self.config.planted.is(Mutant::TrimBehindBackup) {
+            self.groups.get_mut(&id).expect("just frozen").backed_up = BackedUp::Copied;
+        }
     }
 
-    fn write_snapshot(&mut self, id: GroupId, out: &mut Effects<Node>) {
+    /// Begins one in the own log.
+    pub(crate) fn write_snapshot(&mut self, id: GroupId, out: &mut Effects<Node>) {
         let first = out.reached();
         self.freeze(id, Purpose::Write { first });
         let view = self.groups[&id].view.as_ref().expect("just frozen");
@@ -349,7 +251,8 @@ impl Node {
         let group = self.groups.get_mut(&id).expect("snapshotted groups exist");
         assert!(first >= group.kept.first, "a snapshot older than the one before");
         group.kept = Kept::new(first, logged);
-        group.meanwhile = group.raft.log_bytes();
+        (group.meanwhile, group.redone) = (group.raft.log_bytes(), 0);
+        group.backed_up = group.backed_up.min(BackedUp::Asked);
         self.census.weigh(id, group);
         self.release_log(out);
     }

@@ -131,7 +131,8 @@ impl Node {
     ) {
         if from != self.identity.node {
             let before = self.peers.get(&from).map(|known| known.identity.life);
-            if !self.admit(now, from, &packet, out) {
+            let is_trusted = by != from && self.config.planted.is(Mutant::TrustRelayed);
+            if !is_trusted && !self.admit(now, from, &packet, out) {
                 return;
             }
             self.hear(now, (from, by), (before, packet.life), out);

@@ -342,9 +342,9 @@ impl Group {
         self.machine.keys().is_some_and(|keys| keys.db.is_behind(limit))
     }
 
-    /// How much log makes a snapshot worth its bytes. With a table on disk it may not grow to the size of the
-    /// state: a start applies it key by key, and where backups are made it is in memory.
-    pub(crate) fn snapshot_after(&self, limit: u64) -> u64 {
+    /// How much of its state may be in memory, if that is `limit` for a table on disk: the measure of the entries that
+    /// are kept beside it.
+    pub(crate) fn state_in_memory(&self, limit: u64) -> u64 {
         let bytes = self.machine.bytes();
         if self.machine.serial().is_some() { bytes.min(limit) } else { bytes }
     }

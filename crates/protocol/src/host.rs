@@ -45,6 +45,13 @@ enum Held<P: Protocol> {
     Release(Position),
 }
 
+impl<P: Protocol> Held<P> {
+    /// Whether it would be given to another than its receiver.
+    fn goes_around(&self, core: &P) -> bool {
+        matches!(self, Held::Send(to, message) if core.route(*to, &mut message.clone()) != *to)
+    }
+}
+
 /// Runs one core.
 pub struct Host<P: Protocol> {
     me: NodeId,
@@ -227,7 +234,9 @@ impl<P: Protocol> Host<P> {
         let release = self.effects.release.take().map(|(at, before)| (at, Held::Release(before)));
         let before = self.held.len();
         for (stamp, held) in sends.chain(outputs).chain(release) {
-            if overtaking {
+            if overtaking
+                || self.planted.is(Mutant::DetourBeforeSync) && held.goes_around(&self.core)
+            {
                 Self::leave((self.me, &self.core), held, &mut self.inputs, actions);
             } else if before < HELD || !matches!(held, Held::Send(to, _) if to != self.me) {
                 self.held.push_back((stamp, held));

@@ -85,6 +85,9 @@ impl Raft {
             if learns && !self.config.planted.is(Mutant::LearnerWaitsInSilence) {
                 self.ask_for_pre_votes(out);
             }
+            if learns && self.config.planted.is(Mutant::LearnerCountsPreVotes) {
+                self.role = Role::PreCandidate { granted: NodeSet::new() };
+            }
             return;
         }
         let me = NodeSet::from_iter([self.config.id]);

@@ -6,6 +6,10 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use protocol::{Instant, NodeId, Position, Prng};
 
+/// Records that follow each other are noted as one while they hold less than this part of the entries before them. So
+/// the notes of a log that is larger than memory fit into it, and a mark releases that part less than it could.
+const SPAN: u64 = 1024;
+
 /// The hard state last persisted, and the positions of the records that a recovery would need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Kept {
@@ -13,7 +17,7 @@ pub(crate) struct Kept {
     pub(crate) vote: Option<NodeId>,
     hard_at: Option<Position>,
     mark_at: Option<Position>,
-    /// Position, first and last entry of records that hold entries of the log after the mark.
+    /// Position, first and last entry of records, or of runs of them, that hold entries of the log after the mark.
     entries: VecDeque<(Position, u64, u64)>,
 }
 
@@ -35,7 +39,11 @@ impl Kept {
         self.truncate_from(first);
         let before = self.entries.back();
         assert!(before.is_none_or(|(before, _, _)| *before < at), "a record before the last one");
-        self.entries.push_back((at, first, last));
+        let oldest = self.entries.front().map_or(first, |(_, from, _)| *from);
+        match self.entries.back_mut() {
+            Some((_, from, upto)) if last - *from < (*from - oldest) / SPAN => *upto = last,
+            _ => self.entries.push_back((at, first, last)),
+        }
     }
 
     fn truncate_from(&mut self, first: u64) {
@@ -106,3 +114,6 @@ impl Raft {
         Raft::new(config, log, kept, now, prng)
     }
 }
+
+#[cfg(test)]
+mod tests;

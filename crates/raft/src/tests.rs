@@ -34,6 +34,13 @@ fn a_planted_bug_changes_the_story() {
 }
 
 #[test]
+#[should_panic(expected = "it would vote for itself")]
+fn a_learner_that_counts_votes_is_stopped() {
+    let words = language::Words(protocol::Planted::one(protocol::Mutant::LearnerCountsPreVotes));
+    sim::script::run(&words, include_str!("../testdata/quiet_learner.txt"), 1);
+}
+
+#[test]
 fn a_script_that_errs_says_so() {
     let script = "nodes 3\nrequest 1 fly\ndeliver 1->2\n----\n";
     let made = sim::script::run(&language::Words::default(), script, 1);

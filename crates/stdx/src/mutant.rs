@@ -349,8 +349,12 @@ pub enum Mutant {
     LoadBeforeOverwrite,
     /// storage: the frozen view of a table on disk shows what was written later.
     FreezeSeesLater,
+    /// storage: such a view shows of a key that was written twice what the first write left.
+    ReplaceImage,
     /// raft: a learner that has forgotten its leader asks nobody.
     LearnerWaitsInSilence,
+    /// raft: a learner that has asked counts the answers, and stands.
+    LearnerCountsPreVotes,
     /// node: what was published is told although something later was.
     PublishOutOfOrder,
     /// node: a detour is kept when the link works again.
@@ -359,6 +363,10 @@ pub enum Mutant {
     DetourWhenFull,
     /// node: all is sent over a link that is known to be cut.
     NoDetour,
+    /// node: what another has passed on is not asked whose it is.
+    TrustRelayed,
+    /// host: what goes by way of another does not wait for the disk.
+    DetourBeforeSync,
     /// node: what a follower of a table on disk lacks stays in memory, or is lost to it.
     NoSpool,
     /// node: a spool grows for as long as its follower is away.
@@ -371,6 +379,14 @@ pub enum Mutant {
     RedoBeforeEntries,
     /// node: a start that applies entries forgets whom its replica has voted for.
     RedoForgetsVote,
+    /// node: a table on disk is written anew as often as a small one, however large it is.
+    RewriteLargeTable,
+    /// node: entries that a start has applied do not count towards the next snapshot.
+    ForgetRedone,
+    /// node: a small, idle group keeps the log until that is four times all states.
+    SmallGroupPins,
+    /// node: what is written while a large table is copied for a backup leaves memory.
+    TrimBehindBackup,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

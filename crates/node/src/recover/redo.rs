@@ -1,5 +1,5 @@
 //! A start applies entries as it reads them, where they may be too many for memory: those behind the snapshot of a
-//! table on disk, which grow with the time that it takes to write or to send the table.
+//! table on disk, which grow with the table, and with the time that it takes to write or to send it.
 //!
 //! Raft keeps no commit index on disk, so such a group notes now and then what it has applied ([`Record::Applied`]).
 //! The snapshot and the entries up to a note are as good as a snapshot up to there, and the core is told of one.
@@ -16,9 +16,14 @@ use raft::{Entry, Kind, Mark};
 use stdx::{Mutant, NodeId, Planted, Position};
 
 impl Node {
+    /// Whether a group notes what it has applied.
+    pub(crate) fn notes(&self, id: GroupId) -> bool {
+        self.level >= crate::level::APPLIED && self.on_disk.contains(&id)
+    }
+
     /// Notes what a table on disk has applied, if `least` bytes were committed since the last note.
     pub(crate) fn note_applied(&mut self, id: GroupId, least: u64, out: &mut Effects<Node>) {
-        let notes = self.level >= crate::level::APPLIED && self.on_disk.contains(&id);
+        let notes = self.notes(id);
         let group = self.groups.get_mut(&id).expect("it has applied");
         if notes && group.unnoted > least && group.machine.applied() > group.raft.mark().index {
             group.unnoted = 0;
@@ -40,6 +45,8 @@ pub(super) struct Redo {
     hard: (u64, Option<NodeId>),
     /// The snapshot or the note that the state has come to.
     noted: Option<(Position, Mark)>,
+    /// Bytes of the entries that were applied.
+    pub(super) bytes: u64,
 }
 
 impl Redo {
@@ -47,7 +54,7 @@ impl Redo {
     /// covers stays in memory: followers may lack it, and would need the whole table.
     pub(super) fn of(index: u64, notes: &BTreeSet<u64>) -> Option<Redo> {
         let upto = *notes.range(index + 1..).nth_back(1)?;
-        Some(Redo { upto, tail: VecDeque::new(), hard: (0, None), noted: None })
+        Some(Redo { upto, tail: VecDeque::new(), hard: (0, None), noted: None, bytes: 0 })
     }
 
     /// As the core would replay it. `applied` is where the state is.
@@ -139,9 +146,8 @@ impl Found {
         (config, share): (&Config, u64),
         engine: &mut Engine<'_>,
     ) -> Result<(), Failed> {
-        let (Some(Redo { tail, .. }), Some(machine)) = (&mut self.redo, &mut self.machine) else {
-            return Ok(());
-        };
+        let Some(Redo { tail, bytes, .. }) = &mut self.redo else { return Ok(()) };
+        let Some(machine) = &mut self.machine else { return Ok(()) };
         let id = self.info.group;
         let mut serve = |machine: &mut Machine, limit| {
             let db = machine.table_mut().expect("only tables on disk are redone");
@@ -152,6 +158,7 @@ impl Found {
                 |why: &str| Failed::Damaged(format!("entry {index} of group {id}: {why}"));
             let next = tail.pop_front_if(|(_, entry)| entry.index == index);
             let (at, entry) = next.ok_or_else(|| damaged("it is missing"))?;
+            *bytes += entry.bytes() as u64;
             // The core thinks that it is in a snapshot; the next start needs it again.
             if !config.planted.is(Mutant::ReleaseRedone) {
                 self.kept.first = self.kept.first.min(at);

@@ -51,6 +51,30 @@ fn every_node_serves_while_a_link_stays_cut() {
     assert!(!bridges().all(|cut| is_bridged(cut, Planted::one(Mutant::NoDetour))));
 }
 
+/// How many milliseconds a write takes whose majority is the leader and a slow disk behind a detour.
+fn acknowledged_across(planted: Planted) -> u64 {
+    let mut cluster = cluster(3, Detector::Swim, planted);
+    let leader = cluster.leaders()[&DEFAULT_GROUP];
+    let (apart, between) = ((leader + 1) % 3, (leader + 2) % 3);
+    cluster.cut = vec![(id(leader), id(apart)), (id(apart), id(leader))];
+    cluster.pass(3_000);
+    // The ends may have changed their roles.
+    let leader = cluster.leaders()[&DEFAULT_GROUP];
+    assert_ne!(leader, between);
+    cluster.delays = vec![50; 3];
+    (cluster.delays[leader], cluster.delays[between]) = (0, 150);
+    let began = cluster.now();
+    cluster.run(leader, "SET a 1");
+    cluster.now() - began
+}
+
+#[test]
+fn a_promise_waits_for_the_disk_whichever_way_it_takes() {
+    let took = acknowledged_across(Planted::NONE);
+    assert!((50..150).contains(&took), "{took} ms");
+    assert!(acknowledged_across(Planted::one(Mutant::DetourBeforeSync)) < 50);
+}
+
 /// The detours that are left a second after the link was mended.
 fn left_over(planted: Planted) -> usize {
     let mut cluster = cluster(3, Detector::Swim, planted);
@@ -207,7 +231,15 @@ fn older_nodes_are_not_asked_to_pass_packets_on() {
 
 /// What node 2 hands node 1 as a packet of `from` for `to`: how many such leave node 1, and whether it has stopped.
 fn handed(from: u64, to: u64, wrap: impl Fn(&Trio) -> Vec<u8>) -> (usize, bool) {
-    let mut trio = Trio::new();
+    handed_with(Planted::NONE, (from, to), wrap)
+}
+
+fn handed_with(
+    planted: Planted,
+    (from, to): (u64, u64),
+    wrap: impl Fn(&Trio) -> Vec<u8>,
+) -> (usize, bool) {
+    let mut trio = Trio::with(256 << 10, |n| Config { planted, ..config(n) });
     trio.turns(1_000);
     let content =
         Content::Relayed { from: NodeId(from), to: NodeId(to), wrapped: wrap(&trio).into() };
@@ -237,6 +269,7 @@ fn a_packet_is_passed_on_once_and_admitted_as_its_sender_is() {
     assert_eq!(handed(3, 1, |_| vec![1, 2, 3]), (0, false), "no packet");
     let other_disk = |trio: &Trio| wire::encode(&Packet { disk: 7, ..order(trio, 2) });
     assert_eq!(handed(3, 1, other_disk), (0, false));
+    assert_eq!(handed_with(Planted::one(Mutant::TrustRelayed), (3, 1), other_disk), (0, true));
     let twice = |trio: &Trio| {
         let content =
             Content::Relayed { from: NodeId(3), to: NodeId(1), wrapped: of(2)(trio).into() };

@@ -2,6 +2,7 @@
 
 use super::hostile::small;
 use super::*;
+use crate::backup::BackedUp;
 use crate::message::Record;
 use crate::{DEFAULT_GROUP, Event, LEVEL};
 use alloc::collections::BTreeMap;
@@ -99,13 +100,96 @@ fn a_leader_that_was_backed_up_spools_during_a_long_transfer() {
     trio.sets(leader, 300);
     trio.turns(10_000); // Until its own snapshots are over.
     trio.run(leader, 2, &["ATOLL BACKUP BEGIN default", "ATOLL BACKUP END"]);
-    assert!(trio.group(leader).backed_up);
+    assert_eq!(trio.group(leader).backed_up, BackedUp::Copied);
     trio.cut = None;
     trio.turns(500);
     let is_long = |trio: &Trio| trio.group(leader).raft.log_bytes() > 35_000;
     let in_memory = trio.writes_until(leader, 20, is_long);
     assert!(is_long(&trio) && !trio.received(lagging), "no long transfer");
     assert!(in_memory < 7 * 4096, "{in_memory} bytes of entries in memory");
+}
+
+/// Whether a leader's memory reaches back to where a long backup began; and the most that it holds later on.
+fn held_for_backups(planted: Planted) -> (bool, usize) {
+    let (mut trio, leader, _) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = None;
+    trio.turns(10_000); // Until its own snapshots are over.
+    trio.run(leader, 2, &["ATOLL BACKUP BEGIN default"]);
+    let began = trio.applied(leader);
+    trio.sets(leader, 100);
+    let reaches = trio.group(leader).raft.term_at(began).is_some();
+    trio.run(leader, 2, &["ATOLL BACKUP END"]);
+    let snapshots = trio.group(leader).snapshots;
+    trio.writes_until(leader, 60, |trio| trio.group(leader).snapshots > snapshots);
+    trio.sets(leader, 1);
+    (reaches, trio.writes_until(leader, 60, |trio| trio.group(leader).snapshots > snapshots + 2))
+}
+
+#[test]
+fn a_backup_of_a_large_table_finds_what_was_written_meanwhile_and_later_ones_cost_little_memory() {
+    let (reaches, later) = held_for_backups(Planted::NONE);
+    assert!(reaches && (4096..3 * 4096).contains(&later), "{reaches}, {later} bytes");
+    assert!(!held_for_backups(Planted::one(Mutant::TrimBehindBackup)).0);
+}
+
+/// Bytes of snapshots that a follower writes for some 200 KB of entries, in which it is started again so many times.
+fn rewritten(planted: Planted, starts: usize) -> u64 {
+    let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = None;
+    trio.events.clear();
+    for stretch in 0..12 {
+        for _ in 0..5 {
+            trio.sets(leader, 10);
+            // What is written during a snapshot does not count.
+            while trio.group(follower).view.is_some() {
+                trio.turns(10);
+            }
+        }
+        if stretch < starts {
+            assert!(trio.comes_back(follower, planted, |disk, _| disk));
+        }
+    }
+    let written = trio.events.iter().map(|event| match event {
+        (n, Event::Snapshot { received: false, bytes, .. }) if *n == follower => *bytes,
+        _ => 0,
+    });
+    written.sum()
+}
+
+#[test]
+fn a_large_table_is_written_anew_for_a_part_of_itself() {
+    let (ours, often) =
+        (rewritten(Planted::NONE, 0), rewritten(Planted::one(Mutant::RewriteLargeTable), 0));
+    assert!((500_000..=900_000).contains(&ours) && often > 3 * ours, "{ours} and {often} bytes");
+}
+
+/// Else each start would have more to apply than the one before.
+#[test]
+fn a_node_that_is_often_started_again_still_writes_snapshots() {
+    let (ours, rare) =
+        (rewritten(Planted::NONE, 12), rewritten(Planted::one(Mutant::ForgetRedone), 12));
+    assert!(ours >= 600_000 && rare < 600_000, "{ours} and {rare} bytes");
+}
+
+/// The most log that a follower needs under writes that let its table be, in percent of that.
+fn log_beside_the_catalog(planted: Planted) -> u64 {
+    let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = None;
+    let needed = (0..60).map(|_| {
+        trio.sets(leader, 10);
+        trio.turns(100);
+        let node = trio.nodes[follower].0.core();
+        let oldest = node.groups.values().map(|group| group.kept.logged).min().expect("two");
+        100 * (node.logged - oldest) / trio.group(follower).machine.bytes()
+    });
+    needed.max().expect("sixty")
+}
+
+#[test]
+fn the_catalog_does_not_keep_the_log_of_a_large_table() {
+    let ours = log_beside_the_catalog(Planted::NONE);
+    let pinned = log_beside_the_catalog(Planted::one(Mutant::SmallGroupPins));
+    assert!(ours < 300 && pinned > 350, "{ours} and {pinned} percent");
 }
 
 /// The longest spool for a follower that stays away, in percent of the state.

@@ -5,6 +5,8 @@
 //! written file cannot be served, because no file outlives the process that wrote it. Within a life, every
 //! block that is read back is checked (`backend`).
 
+mod view;
+
 use super::ask::{Answer, Ask, Needs, Stretch, TableId, Window};
 use super::backend::File;
 use super::hash_of;
@@ -14,7 +16,8 @@ use core::fmt;
 use core::ops::DerefMut;
 use redb::{Database, ReadOnlyTable, ReadableDatabase, TableDefinition};
 use std::collections::BTreeMap;
-use stdx::{Mutant, Planted};
+use stdx::Planted;
+use view::{IMAGES, View};
 
 /// Encoded entries under hash and key.
 const ENTRIES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("entries");
@@ -64,21 +67,16 @@ pub struct EngineConfig {
     pub planted: Planted,
 }
 
-/// One table.
-struct Held {
+/// One file, open.
+struct Store {
     database: Database,
     file: String,
-    view: Option<View>,
 }
 
-/// A consistent view: redb keeps the pages it was made of until it ends.
-struct View {
-    number: u64,
-    entries: ReadOnlyTable<&'static [u8], &'static [u8]>,
-    /// The key to go on from; `None` once it has ended.
-    next: Option<Vec<u8>>,
-    /// Of a table that was cleared: its file goes with the view.
-    file: Option<(Database, String)>,
+/// One table.
+struct Held {
+    store: Store,
+    view: Option<View>,
 }
 
 /// The tables of one node, of one life. Its calls block on the disk; the machine gives it a thread of its own.
@@ -143,44 +141,43 @@ impl<D: Disk + Send + 'static> Engine<D> {
             Ask::Drop { table } => {
                 if let Some(mut held) = self.tables.remove(&table) {
                     self.forget(held.view.take())?;
-                    self.remove(held.database, &held.file)?;
+                    self.remove(held.store)?;
                 }
             }
         }
         Ok(None)
     }
 
-    fn open(&mut self) -> Result<Held, EngineError> {
+    fn open(&mut self) -> Result<Store, EngineError> {
         self.files += 1;
         let file = format!("{PREFIX}{:08}", self.files);
         let backend = File::new(self.disk.clone(), file.clone());
         let database = Database::builder()
             .set_cache_size(self.config.page_bytes)
             .create_with_backend(backend)?;
-        // An empty table, so that reading needs no question whether there is one.
-        let begun = database.begin_write()?;
-        begun.open_table(ENTRIES)?;
-        begun.commit()?;
-        Ok(Held { database, file, view: None })
+        Ok(Store { database, file })
     }
 
     fn held(&mut self, table: TableId) -> Result<&mut Held, EngineError> {
         if !self.tables.contains_key(&table) {
-            let held = self.open()?;
-            self.tables.insert(table, held);
+            let store = self.open()?;
+            // An empty table, so that reading needs no question whether there is one.
+            let begun = store.database.begin_write()?;
+            begun.open_table(ENTRIES)?;
+            begun.commit()?;
+            self.tables.insert(table, Held { store, view: None });
         }
         Ok(self.tables.get_mut(&table).expect("just put there"))
     }
 
-    fn remove(&mut self, database: Database, file: &str) -> Result<(), EngineError> {
+    fn remove(&mut self, Store { database, file }: Store) -> Result<(), EngineError> {
         drop(database);
-        self.disk.lock().remove(file).map_err(EngineError::Disk)
+        self.disk.lock().remove(&file).map_err(EngineError::Disk)
     }
 
     fn forget(&mut self, view: Option<View>) -> Result<(), EngineError> {
-        let Some(View { entries, file, .. }) = view else { return Ok(()) };
-        drop(entries);
-        file.map_or(Ok(()), |(database, file)| self.remove(database, &file))
+        let stores = view.into_iter().flat_map(|view| [view.images, view.cleared]);
+        stores.flatten().try_for_each(|store| self.remove(store))
     }
 
     #[expect(clippy::type_complexity, reason = "the two halves of an answer")]
@@ -190,7 +187,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
         needs: &Needs,
     ) -> Result<(Vec<(Vec<u8>, Option<Vec<u8>>)>, Vec<Window>), EngineError> {
         let outline = self.config.outline;
-        let held = self.held(table)?;
+        let held = &self.held(table)?.store;
         let entries = held.database.begin_read()?.open_table(ENTRIES)?;
         let mut found = Vec::with_capacity(needs.keys.len());
         for key in &needs.keys {
@@ -210,69 +207,55 @@ impl<D: Disk + Send + 'static> Engine<D> {
         table: TableId,
         entries: &[(Vec<u8>, Option<Vec<u8>>)],
     ) -> Result<(), EngineError> {
-        let held = self.held(table)?;
-        let begun = held.database.begin_write()?;
+        let view = self.held(table)?.view.as_ref();
+        if view.is_some_and(|view| view.is_exposed() && view.images.is_none()) {
+            let images = Some(self.open()?);
+            self.held(table)?.view.as_mut().expect("just seen").images = images;
+        }
+        let Held { store, view } = self.held(table)?;
+        let view = view.as_ref().filter(|view| view.is_exposed());
+        let kept = view.and_then(|view| view.images.as_ref());
+        let keeping = kept.map(|images| images.database.begin_write()).transpose()?;
+        let begun = store.database.begin_write()?;
         {
             let mut stored = begun.open_table(ENTRIES)?;
+            let mut images = keeping.as_ref().map(|it| it.open_table(IMAGES)).transpose()?;
             for (key, entry) in entries {
                 let place = place(hash_of(key), key);
-                match entry {
-                    Some(entry) => _ = stored.insert(place.as_slice(), &**entry)?,
-                    None => _ = stored.remove(place.as_slice())?,
+                let before = match entry {
+                    Some(entry) => stored.insert(place.as_slice(), &**entry)?,
+                    None => stored.remove(place.as_slice())?,
+                };
+                if let Some((view, images)) = view.zip(images.as_mut()) {
+                    view.keep(images, &place, before.as_ref().map(|it| it.value()))?;
                 }
             }
         }
-        begun.commit()?;
-        Ok(())
+        Ok(keeping.into_iter().chain([begun]).try_for_each(|it| it.commit())?)
     }
 
     /// A new file instead of the old: removing a file costs the same however much it held.
     fn clear(&mut self, table: TableId) -> Result<(), EngineError> {
-        let Some(mut held) = self.tables.remove(&table) else { return Ok(()) };
-        match held.view.take() {
-            Some(mut view) if view.file.is_none() => {
-                view.file = Some((held.database, held.file));
-                self.held(table)?.view = Some(view);
-            }
-            view => {
-                self.remove(held.database, &held.file)?;
-                if view.is_some() {
-                    self.held(table)?.view = view;
-                }
-            }
+        let Some(Held { store, mut view }) = self.tables.remove(&table) else { return Ok(()) };
+        match view.as_mut().filter(|view| view.cleared.is_none()) {
+            Some(view) => view.cleared = Some(store),
+            None => self.remove(store)?,
+        }
+        if view.is_some() {
+            self.held(table)?.view = view;
         }
         Ok(())
     }
 
     fn freeze(&mut self, table: TableId, number: u64) -> Result<(), EngineError> {
-        let before = self.held(table)?.view.take();
-        self.forget(before)?;
-        let held = self.held(table)?;
-        let entries = held.database.begin_read()?.open_table(ENTRIES)?;
-        held.view = Some(View { number, entries, next: Some(Vec::new()), file: None });
-        Ok(())
+        let view = View::new(number, self.config.planted);
+        let before = self.held(table)?.view.replace(view);
+        self.forget(before)
     }
 
     fn chunk(&mut self, table: TableId, max_bytes: usize) -> Result<Option<Answer>, EngineError> {
-        let planted = self.config.planted;
-        let held = self.held(table)?;
-        let Some(view) = &mut held.view else { return Ok(None) };
-        if planted.is(Mutant::FreezeSeesLater) && view.file.is_none() {
-            view.entries = held.database.begin_read()?.open_table(ENTRIES)?;
-        }
-        let (mut entries, mut bytes) = (Vec::new(), 0);
-        if let Some(from) = view.next.take() {
-            for stored in view.entries.range::<&[u8]>(from.as_slice()..)? {
-                let (at, value) = stored?;
-                if bytes >= max_bytes {
-                    view.next = Some(at.value().to_vec());
-                    break;
-                }
-                let (key, entry) = (&at.value()[HASH..], value.value());
-                bytes += key.len() + entry.len();
-                entries.push((key.to_vec(), entry.to_vec()));
-            }
-        }
+        let Held { store, view: Some(view) } = self.held(table)? else { return Ok(None) };
+        let entries = view.read(store, max_bytes)?;
         Ok(Some(Answer::Chunk { table, view: view.number, entries }))
     }
 }

@@ -169,8 +169,9 @@ fn frozen(planted: Planted, seeds: core::ops::Range<u64>) {
         let expected = rig.model.clone();
         let mut found = BTreeMap::new();
         let max_bytes = prng.index(2_000) + 1;
+        let between = 1 + seed % 3 * 10;
         loop {
-            rig.step(&mut prng);
+            (0..between).for_each(|_| rig.step(&mut prng));
             match rig.table.chunk(max_bytes) {
                 Lookup::Ready(None) => break,
                 Lookup::Ready(Some(entries)) => {
@@ -203,6 +204,26 @@ fn planted_bugs_are_found() {
     assert!(quiet(&|| _ = random_commands(one(Mutant::EvictUnwritten), 0..12)));
     assert!(quiet(&|| _ = random_commands(one(Mutant::LoadBeforeOverwrite), 0..12)));
     assert!(quiet(&|| frozen(one(Mutant::FreezeSeesLater), 0..12)));
+    assert!(quiet(&|| frozen(one(Mutant::ReplaceImage), 0..12)));
+}
+
+/// As under a transfer to a slow follower.
+#[test]
+fn a_view_takes_no_more_disk_than_its_table_however_much_is_written() {
+    let mut engine = Engine::new(SimDisk::new(), config(Planted::NONE)).unwrap();
+    let write = |engine: &mut Engine<SimDisk>, times: u8| {
+        for (time, part) in (0..times).flat_map(|time| (0..10).map(move |part| (time, part))) {
+            let entries = (0..=255).map(|key| (vec![part, key], Some(vec![time; 500]))).collect();
+            engine.carry_out(Ask::Write { table: ID, batch: 1, entries }).unwrap();
+        }
+        engine.disk().list().unwrap().iter().map(|(_, len)| len).sum::<u64>()
+    };
+    let alone = write(&mut engine, 2);
+    engine.carry_out(Ask::Freeze { table: ID, view: 1 }).unwrap();
+    let frozen = write(&mut engine, 5);
+    assert!(frozen <= 2 * alone, "{frozen} bytes, and {alone} without the view");
+    engine.carry_out(Ask::Thaw { table: ID }).unwrap();
+    assert!(write(&mut engine, 0) <= alone, "the images are still there");
 }
 
 /// Nothing is ever evicted, which is when the hand of the clock would pass over the places that keys have left.
@@ -225,6 +246,7 @@ fn a_dropped_table_leaves_no_file() {
         rig.step(&mut prng);
     }
     rig.table.freeze();
+    (0..30).for_each(|_| rig.step(&mut prng));
     rig.table.clear();
     rig.model.clear();
     rig.step(&mut prng);

@@ -1,0 +1,141 @@
+//! When a group writes a snapshot (thesis, section 5.1.2), and how much of its log stays in memory until then.
+//!
+//! Each is weighed against the state, so that what is written anew stays a fixed multiple of what was logged, whatever
+//! the size.
+
+use crate::backup::BackedUp;
+use crate::message::GroupId;
+use crate::snapshot::View;
+use crate::state::Node;
+use protocol::{Effects, Input};
+use stdx::{Mutant, Now};
+
+/// A log may grow by so many times the state while a view is frozen for a follower.
+const TOO_LONG: u64 = 4;
+
+/// A table on disk is written anew for a log of this part of it, and no less. More would not be worth it: a start
+/// applies the log key by key, which takes several times as long as to load as many bytes of a snapshot.
+const REWRITE_PART: u64 = 4;
+
+/// Log of so many bytes stays in memory however small the state is.
+const HOLD: u64 = 16 << 20;
+
+/// How much log stays in memory beside a state of so many bytes: a follower that lacks more than a fair part of the
+/// state is served sooner by a snapshot.
+fn hold(state: u64, floor: u64) -> u64 {
+    const PART: u64 = 4;
+    (state / PART).max(floor.min(HOLD))
+}
+
+impl Node {
+    /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node. What was
+    /// logged while the last one was written does not count: else a large table on disk would be frozen for one after
+    /// the other, and never for a follower or a backup.
+    pub(crate) fn maybe_snapshot(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let floor = self.config.snapshot_bytes;
+        let limit = self.cache_limit();
+        if !self.groups.contains_key(&id) {
+            return;
+        }
+        let ((in_memory, in_all), part) = (self.patience(id), self.rewritten_after(id));
+        let group = self.groups.get_mut(&id).expect("just seen");
+        group.drop_overtaken();
+        let excused = if self.config.planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
+        let log = group.raft.log_bytes().saturating_sub(excused) as u64;
+        let state = group.state_in_memory(limit);
+        let least = floor.max(state);
+        let sends = group.view.as_deref().is_some_and(View::is_sent) && log > in_memory;
+        let held = match group.backed_up {
+            _ if group.is_being_rebuilt() => u64::MAX,
+            BackedUp::Never => hold(state, floor),
+            _ if sends => hold(state, floor),
+            _ if part > least => least + hold(state, floor),
+            _ => u64::MAX,
+        };
+        group.raft.set_hold(usize::try_from(held).unwrap_or(usize::MAX));
+        let outweighs = log + group.redone > least.max(part);
+        if log > in_all + part {
+            self.give_up_sending(id, log, out);
+        }
+        self.note_applied(id, least, out);
+        let group = &self.groups[&id];
+        if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
+            self.write_snapshot(id, out);
+        }
+        self.watch_pins(now);
+        if let Some(pinning) = self.pinning(floor)
+            && self.is_unoccupied(pinning)
+        {
+            self.move_on(now, pinning, out);
+        }
+    }
+
+    /// How long the log of a table on disk may grow before a snapshot; nothing if all of it would be in memory: at a
+    /// start without notes, or without a snapshot to follow them from, or for a backup.
+    fn rewritten_after(&self, id: GroupId) -> u64 {
+        let group = &self.groups[&id];
+        let is_redone = self.notes(id) && group.raft.mark().index > 0;
+        let is_held = group.backed_up == BackedUp::Copied;
+        let waits = is_redone && !is_held && !self.config.planted.is(Mutant::RewriteLargeTable);
+        if waits { group.machine.bytes() / REWRITE_PART } else { 0 }
+    }
+
+    /// How many bytes of a group's entries may be kept for a follower: in memory, and with those in the spool.
+    pub(crate) fn patience(&self, id: GroupId) -> (u64, u64) {
+        let group = &self.groups[&id];
+        let least = self.config.snapshot_bytes.max(group.state_in_memory(self.cache_limit()));
+        let spooled =
+            if self.config.planted.is(Mutant::NoSpool) { 0 } else { group.machine.bytes() };
+        (TOO_LONG * least, spooled.max(TOO_LONG * least))
+    }
+
+    /// An idle group writes what it has once more, further on in the log: its state, and the entries after that, which
+    /// without a majority it may never get to apply. Those go in one record, so not if they are too many.
+    fn move_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let (first, logged, group) = (out.reached(), self.logged, &self.groups[&id]);
+        let after = group.machine.applied();
+        let open = group.raft.entries().filter(|entry| entry.index > after);
+        let bytes: u64 = open.map(|entry| entry.bytes() as u64).sum();
+        if bytes <= 2 * self.config.snapshot_bytes && (bytes > 0 || after == 0) {
+            self.drive(now, id, Input::Request(raft::Request::Rewrite { after }), out);
+        }
+        let carried = self.logged - logged;
+        self.groups.get_mut(&id).expect("just seen").carried = carried;
+        match after {
+            0 => self.keep_from(id, first, carried, out), // Its state is that of a new replica.
+            _ => self.write_snapshot(id, out),
+        }
+    }
+
+    /// Writes a snapshot if one may be written: what is in memory is not what the log would bring back.
+    pub(crate) fn snapshot_now(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        if self.may_freeze(id) {
+            self.write_snapshot(id, out);
+        }
+    }
+
+    fn may_freeze(&mut self, id: GroupId) -> bool {
+        self.is_unoccupied(id) && self.groups[&id].machine.applied() > 0
+    }
+
+    /// Whether a group's state is sound, and no snapshot of it or for it is under way.
+    fn is_unoccupied(&mut self, id: GroupId) -> bool {
+        let group = self.groups.get_mut(&id).expect("just seen");
+        group.drop_overtaken();
+        group.view.is_none()
+            && !group.is_quarantined()
+            && group.staging.is_none()
+            && group.machine.applied() >= group.raft.mark().index
+    }
+
+    /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all
+    /// states anew then costs a quarter of what was logged at most. A small group does not wait for that beside large
+    /// ones, but goes as if all were like it: together those cost another quarter at most.
+    fn pinning(&self, floor: u64) -> Option<GroupId> {
+        let (state, oldest, id) = self.census.oldest()?;
+        let alike = self.groups[&id].counted.bytes.saturating_mul(self.census.len() as u64);
+        let state =
+            if self.config.planted.is(Mutant::SmallGroupPins) { state } else { state.min(alike) };
+        (self.logged - oldest > (2 * floor).max(4 * state)).then_some(id)
+    }
+}

@@ -1,0 +1,91 @@
+//! A consistent view of a table on disk that goes on changing: a place in its order, and before-images of what changed
+//! past it, as for a table in memory (`frozen`).
+//!
+//! A read transaction of redb would be such a view, but while it lasts no page is used again: the file would grow by a
+//! page and more for each write. Images take one entry for each key that is written, in a file that goes with the view.
+
+use super::{ENTRIES, EngineError, HASH, Store};
+use redb::{ReadableDatabase, ReadableTable, Table, TableDefinition};
+use stdx::{Mutant, Planted};
+
+/// What stood in a place when the view began; `None` if nothing did.
+pub(super) const IMAGES: TableDefinition<'_, &[u8], Option<&[u8]>> = TableDefinition::new("images");
+
+/// Keys and encoded entries.
+type Chunk = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// The view.
+pub(super) struct View {
+    pub(super) number: u64,
+    /// The place to go on from; `None` once it has ended.
+    next: Option<Vec<u8>>,
+    /// Made by the first write.
+    pub(super) images: Option<Store>,
+    /// The table as it was when it was cleared; from then on writes do not concern the view.
+    pub(super) cleared: Option<Store>,
+    planted: Planted,
+}
+
+impl View {
+    pub(super) fn new(number: u64, planted: Planted) -> View {
+        View { number, next: Some(Vec::new()), images: None, cleared: None, planted }
+    }
+
+    /// Whether a write could change what it has yet to show.
+    pub(super) fn is_exposed(&self) -> bool {
+        self.next.is_some() && self.cleared.is_none() && !self.planted.is(Mutant::FreezeSeesLater)
+    }
+
+    /// A write has replaced `before`: keeps it, unless the view has an image of that place or is past it.
+    pub(super) fn keep(
+        &self,
+        images: &mut Table<'_, &[u8], Option<&[u8]>>,
+        place: &[u8],
+        before: Option<&[u8]>,
+    ) -> Result<(), EngineError> {
+        let is_ahead = self.next.as_deref().is_some_and(|next| next <= place);
+        if is_ahead && (images.get(place)?.is_none() || self.planted.is(Mutant::ReplaceImage)) {
+            images.insert(place, before)?;
+        }
+        Ok(())
+    }
+
+    /// Reads on for at least `max_bytes`; nothing once it has ended. An image goes before what `live` holds.
+    pub(super) fn read(&mut self, live: &Store, max_bytes: usize) -> Result<Chunk, EngineError> {
+        let (mut chunk, mut bytes) = (Vec::new(), 0);
+        let Some(from) = self.next.take() else { return Ok(chunk) };
+        let table = self.cleared.as_ref().unwrap_or(live).database.begin_read()?;
+        let table = table.open_table(ENTRIES)?;
+        let kept = match &self.images {
+            Some(images) => Some(images.database.begin_read()?.open_table(IMAGES)?),
+            None => None,
+        };
+        let mut entries = table.range::<&[u8]>(from.as_slice()..)?;
+        let images = kept.as_ref().map(|kept| kept.range::<&[u8]>(from.as_slice()..));
+        let mut images = images.transpose()?.into_iter().flatten();
+        let (mut entry, mut image) = (entries.next().transpose()?, images.next().transpose()?);
+        loop {
+            let now = entry.as_ref().map(|(place, entry)| (place.value(), Some(entry.value())));
+            let then = image.as_ref().map(|(place, image)| (place.value(), image.value()));
+            // Of equals, the first.
+            let Some((place, shown)) = then.into_iter().chain(now).min_by_key(|it| it.0) else {
+                return Ok(chunk);
+            };
+            if bytes >= max_bytes && !chunk.is_empty() {
+                self.next = Some(place.to_vec());
+                return Ok(chunk);
+            }
+            if let Some(shown) = shown {
+                bytes += place.len() - HASH + shown.len();
+                chunk.push((place[HASH..].to_vec(), shown.to_vec()));
+            }
+            let [is_entry, is_image] = [now, then].map(|it| it.is_some_and(|it| it.0 == place));
+            if is_entry {
+                entry = entries.next().transpose()?;
+            }
+            if is_image {
+                image = images.next().transpose()?;
+            }
+        }
+    }
+}
