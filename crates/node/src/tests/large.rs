@@ -163,6 +163,19 @@ fn a_large_table_is_written_anew_for_a_part_of_itself() {
     assert!((500_000..=900_000).contains(&ours) && often > 3 * ours, "{ours} and {often} bytes");
 }
 
+#[test]
+fn what_a_start_has_applied_counts_for_one_snapshot_only() {
+    let (mut trio, leader, _) = Trio::behind_a_long_transfer(LEVEL, Planted::NONE, 40_000);
+    let config = large(LEVEL, Planted::NONE)(leader as u64 + 1);
+    assert_eq!(trio.restart_on(leader, config, |disk, _| disk), []);
+    assert!(trio.group(leader).redone > trio.group(leader).machine.bytes() / 4);
+    for _ in 0..5 {
+        trio.turns(4_000);
+        trio.sets(leader, 1);
+    }
+    assert_eq!(trio.group(leader).snapshots, 1);
+}
+
 /// Else each start would have more to apply than the one before.
 #[test]
 fn a_node_that_is_often_started_again_still_writes_snapshots() {

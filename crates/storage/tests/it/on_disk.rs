@@ -207,6 +207,27 @@ fn planted_bugs_are_found() {
     assert!(quiet(&|| frozen(one(Mutant::ReplaceImage), 0..12)));
 }
 
+/// Also the key that it goes on from, which random writes seldom meet.
+#[test]
+fn a_view_shows_each_key_as_it_was_although_all_are_written_meanwhile() {
+    let mut engine = Engine::new(SimDisk::new(), config(Planted::NONE)).unwrap();
+    let all = |time| (0..40).map(|key| (vec![key], Some(vec![time]))).collect();
+    engine.carry_out(Ask::Write { table: ID, batch: 1, entries: all(0) }).unwrap();
+    for first in 0..40 {
+        engine.carry_out(Ask::Freeze { table: ID, view: 1 }).unwrap();
+        for chunk in 0..40 {
+            if chunk >= first {
+                engine
+                    .carry_out(Ask::Write { table: ID, batch: 1, entries: all(first + 1) })
+                    .unwrap();
+            }
+            let read = engine.carry_out(Ask::Chunk { table: ID, max_bytes: 1 }).unwrap();
+            let Some(Answer::Chunk { entries, .. }) = read else { panic!("{read:?}") };
+            assert_eq!(entries[0].1, [first], "chunk {chunk}, written from {first} on");
+        }
+    }
+}
+
 /// As under a transfer to a slow follower.
 #[test]
 fn a_view_takes_no_more_disk_than_its_table_however_much_is_written() {
