@@ -48,6 +48,8 @@ pub(crate) struct Config {
     pub(crate) tls: Option<server::TlsOptions>,
     pub(crate) max_value: usize,
     pub(crate) max_clients: Option<usize>,
+    /// Zero: off.
+    pub(crate) busy_poll: Option<Duration>,
     pub(crate) snapshot_bytes: u64,
     pub(crate) test_brake: Option<PathBuf>,
     pub(crate) transfer_rate: u64,
@@ -134,6 +136,8 @@ struct File {
     #[serde(default, deserialize_with = "size")]
     max_value: Option<u64>,
     max_clients: Option<usize>,
+    #[serde(default, deserialize_with = "busy_poll")]
+    busy_poll: Option<Duration>,
     #[serde(default, deserialize_with = "size")]
     snapshot_bytes: Option<u64>,
     test_brake: Option<PathBuf>,
@@ -207,6 +211,7 @@ impl Config {
             tls: read.tls.map(Into::into),
             max_value: max_value.expect("a size is limited to what a usize holds"),
             max_clients: read.max_clients,
+            busy_poll: read.busy_poll,
             snapshot_bytes: read.snapshot_bytes.unwrap_or(nodes::SNAPSHOT_BYTES),
             test_brake: read.test_brake,
             transfer_rate: read.transfer_rate.unwrap_or(nodes::TRANSFER_RATE),
@@ -328,6 +333,20 @@ fn span<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error
             "m" => number.checked_mul(60).map(Duration::from_secs),
             _ => None,
         }
+    })
+    .map(Some)
+}
+
+fn busy_poll<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
+    parsed(from, "\"off\", or a time from \"1us\" to \"10ms\"", |text| {
+        let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+        let micros: u64 = match (number, unit.trim()) {
+            ("", "off") => return Some(Duration::ZERO),
+            (_, "us") => number.parse().ok()?,
+            (_, "ms") => number.parse::<u64>().ok()?.checked_mul(1000)?,
+            _ => return None,
+        };
+        (1..=10_000).contains(&micros).then(|| Duration::from_micros(micros))
     })
     .map(Some)
 }

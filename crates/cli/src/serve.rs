@@ -99,6 +99,9 @@ fn options(file: Config) -> NodeOptions {
     if let Some(clock_error) = file.clock_error {
         options.clock_error = clock_error;
     }
+    if let Some(busy_poll) = file.busy_poll {
+        options.busy_poll = busy_poll;
+    }
     if let Some(max_clients) = file.max_clients {
         options.max_clients = max_clients;
     }

@@ -27,7 +27,7 @@ impl Alarm {
         if self.at.is_some_and(|at| at <= deadline) {
             return;
         }
-        let left = deadline.since(clock::now().mono);
+        let left = deadline.since(clock::mono());
         self.timer.as_mut().reset(tokio::time::Instant::now() + left);
         self.at = Some(deadline);
     }

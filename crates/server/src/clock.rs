@@ -11,19 +11,25 @@ use stdx::{Duration, Instant, Now, WallClock};
 /// What is said of the wall clock's error is for those who do not look at it; a core is told what was declared
 /// ([`within`]).
 pub(crate) fn now() -> Now {
-    let mono = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let seconds = u64::try_from(mono.tv_sec).expect("boot time is not negative");
-    let nanos = u64::try_from(mono.tv_nsec).expect("a kernel gives nanoseconds below one second");
+    let mono = mono();
     // A wall clock before 1970 counts as 1970: stamps take the highest seen, so nothing rests on it.
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Now {
-        mono: Instant(seconds * 1_000_000_000 + nanos),
+        mono,
         wall: WallClock(u64::try_from(wall.as_micros()).unwrap_or(u64::MAX)),
         wall_error: Duration::ZERO,
     }
 }
 
-/// The same, of a machine whose wall clock is off by `error` at most.
+/// The monotonic part alone.
+pub(crate) fn mono() -> Instant {
+    let mono = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    let seconds = u64::try_from(mono.tv_sec).expect("boot time is not negative");
+    let nanos = u64::try_from(mono.tv_nsec).expect("a kernel gives nanoseconds below one second");
+    Instant(seconds * 1_000_000_000 + nanos)
+}
+
+/// What time it is on a machine whose wall clock is off by `error` at most.
 pub(crate) fn within(error: Duration) -> Now {
     Now { wall_error: error, ..now() }
 }

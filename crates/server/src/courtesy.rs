@@ -23,13 +23,15 @@ pub(crate) struct Courtesy {
 }
 
 impl Courtesy {
-    /// Lets whoever waits for this core run, unless that was too dear.
-    pub(crate) fn give_way(&mut self) {
-        let before = crate::clock::now().mono;
-        if self.paused_until <= before {
+    /// Lets whoever waits for this core run, unless that was too dear; true if it did.
+    pub(crate) fn give_way(&mut self) -> bool {
+        let before = crate::clock::mono();
+        let is_cheap = self.paused_until <= before;
+        if is_cheap {
             std::thread::yield_now();
-            self.took(before, crate::clock::now().mono);
+            self.took(before, crate::clock::mono());
         }
+        is_cheap
     }
 
     fn took(&mut self, from: Instant, to: Instant) {

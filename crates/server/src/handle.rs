@@ -1,6 +1,7 @@
 //! A node's threads, from outside: bind, start, wait until ready, stop.
 
 use crate::brake::Braked;
+use crate::busy_poll::{BusyPoll, Polled};
 use crate::disk::FileDisk;
 use crate::events::report;
 use crate::greeting::Identity;
@@ -314,7 +315,9 @@ fn run<P: Served, J: Journal>(
     let config = &options.config;
     opened.events.into_iter().for_each(report);
     let metrics = LogMetrics::default();
-    let log = LogThread::spawn(named("log", config), opened.log, metrics.clone());
+    let polled = Polled::default();
+    let poll = || BusyPoll::new(options.busy_poll, polled.clone());
+    let log = LogThread::spawn(named("log", config), opened.log, metrics.clone(), poll());
     let tables = TableThread::spawn(named("tables", config), opened.engine);
     let identity = Identity::new(&config.cluster, opened.node);
     let links = Links::new(identity, tls.map(Rc::new), rng.fork(1));
@@ -323,6 +326,7 @@ fn run<P: Served, J: Journal>(
         links,
         max_clients: options.max_clients,
         max_value: config.max_value,
+        polled: polled.clone(),
     }));
     let served = async {
         shard.links.follow(opened.neighbours);
@@ -344,7 +348,7 @@ fn run<P: Served, J: Journal>(
             http::serve(listener, (Rc::clone(&shard), certified), metrics);
         }
         let threads = (log, tables);
-        let turns = Turns::new(Rc::clone(&shard), threads, progress, options.clock_error);
+        let turns = Turns::new(Rc::clone(&shard), threads, progress, options.clock_error, poll());
         // Not a task, though that would spare a system call: a task would get its turn behind all readers that are
         // ready, and heartbeats would wait for thousands of clients. This gets one after every few dozen.
         turns.run(stop, config.request_timeout).await;

@@ -165,6 +165,7 @@ fn machine<P: Served>(shard: &Shard<P>, log: &LogMetrics) -> Machine {
     Machine {
         clients: shard.clients.borrow().len(),
         refused: shard.refused.get(),
+        polled: shard.polled.get(),
         peers: peers.collect(),
         log: log.clone(),
     }

@@ -1,5 +1,7 @@
 //! The log thread: the only place of a node that waits for a disk.
 
+use crate::busy_poll::BusyPoll;
+use crate::clock;
 use crate::metrics::LogMetrics;
 use std::sync::mpsc;
 use std::thread::JoinHandle;
@@ -70,13 +72,18 @@ pub(crate) struct LogThread {
 
 impl LogThread {
     /// Moves `log` to a thread of its own.
-    pub(crate) fn spawn<J: Journal>(name: String, log: J, metrics: LogMetrics) -> LogThread {
+    pub(crate) fn spawn<J: Journal>(
+        name: String,
+        log: J,
+        metrics: LogMetrics,
+        poll: BusyPoll,
+    ) -> LogThread {
         let (jobs, inbox) = mpsc::channel();
         // At most one write is under way (the host's rule), so neither channel can grow.
         let (answer, answers) = wakes::unbounded_channel();
         let thread = std::thread::Builder::new()
             .name(name)
-            .spawn(move || run(log, &inbox, &answer, &metrics))
+            .spawn(move || run(log, &inbox, &answer, &metrics, poll))
             .expect("the machine cannot start another thread");
         LogThread { jobs, answers, thread }
     }
@@ -100,6 +107,7 @@ fn run<J: Journal>(
     inbox: &mpsc::Receiver<Job>,
     answer: &wakes::UnboundedSender<Result<Batch, String>>,
     metrics: &LogMetrics,
+    mut poll: BusyPoll,
 ) {
     loop {
         // Housekeeping fills the time in which nobody waits for a sync.
@@ -108,7 +116,7 @@ fn run<J: Journal>(
             (false, false) => IDLE,
             (true, _) => Duration::MAX,
         };
-        let job = match inbox.recv_timeout(patience) {
+        let job = match next(inbox, patience, &mut poll) {
             Ok(job) => Some(job),
             Err(mpsc::RecvTimeoutError::Timeout) => None,
             Err(mpsc::RecvTimeoutError::Disconnected) => return,
@@ -132,4 +140,22 @@ fn run<J: Journal>(
             return;
         }
     }
+}
+
+/// The next job, if it comes within `patience`.
+fn next(
+    inbox: &mpsc::Receiver<Job>,
+    patience: Duration,
+    poll: &mut BusyPoll,
+) -> Result<Job, mpsc::RecvTimeoutError> {
+    poll.begin(clock::mono());
+    let job = loop {
+        match inbox.try_recv() {
+            Ok(job) => break Ok(job),
+            Err(_) if !patience.is_zero() && poll.again() => {}
+            Err(_) => break inbox.recv_timeout(patience),
+        }
+    };
+    poll.end(clock::mono());
+    job
 }

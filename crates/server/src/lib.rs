@@ -12,6 +12,7 @@
 //! | `handle` | [`Listeners`], [`start`], [`NodeHandle`]: the threads of a node, from outside |
 //! | `shard` | the loop around [`protocol::Host`]: inputs in, actions out, in order |
 //! | `courtesy` | others have the processor first while nobody waits for the node |
+//! | `busy_poll` | a thread whose waits are short stays awake through them |
 //! | `events` | what a node tells its operator |
 //! | `journal` | the log thread |
 //! | `tables` | the thread of the tables on disk |
@@ -35,6 +36,7 @@ extern crate alloc;
 
 mod alarm;
 mod brake;
+mod busy_poll;
 mod client;
 mod clock;
 mod conn;

@@ -43,6 +43,8 @@ impl LogMetrics {
 pub(crate) struct Machine {
     pub(crate) clients: usize,
     pub(crate) refused: u64,
+    /// Seconds of busy polling.
+    pub(crate) polled: f64,
     pub(crate) peers: Vec<PeerMetrics>,
     pub(crate) log: LogMetrics,
 }
@@ -75,7 +77,7 @@ struct ByPeer {
 /// copy that could disagree with it.
 pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let mut registry = Registry::default();
-    let Machine { clients, refused, peers, log } = machine;
+    let Machine { clients, refused, polled, peers, log } = machine;
     let count = ConstCounter::new(status.commands);
     registry.register("atoll_commands", "Commands answered", count);
     let open = ConstGauge::new(i64::try_from(clients).unwrap_or(i64::MAX));
@@ -109,6 +111,8 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     registry.register("atoll_log_written_bytes", "Bytes of records written", log.bytes);
     let (help, unit) = ("Time of one append and sync of the log", Unit::Seconds);
     registry.register_with_unit("atoll_log_sync", help, unit, log.seconds);
+    let help = "Time for which threads without work stayed awake";
+    registry.register_with_unit("atoll_busy_poll", help, Unit::Seconds, ConstCounter::new(polled));
     replicas(&mut registry, &status.replicas);
     heard(&mut registry, &status.peers);
     links(&mut registry, &peers);

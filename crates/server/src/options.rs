@@ -36,6 +36,8 @@ pub struct NodeOptions {
     pub log: storage::LogConfig,
     /// By how much the machine's wall clock may be off.
     pub clock_error: Duration,
+    /// For how long a busy thread stays awake when it has nothing to do; zero: it sleeps at once.
+    pub busy_poll: Duration,
     /// A file whose number of milliseconds slows each sync, for tests of slow disks; none in earnest.
     pub brake: Option<PathBuf>,
 }
@@ -56,6 +58,7 @@ impl NodeOptions {
             tls: None,
             log,
             clock_error: CLOCK_ERROR,
+            busy_poll: crate::busy_poll::usual(),
             brake: None,
         }
     }

@@ -1,6 +1,7 @@
 //! The loop around the host: what tasks and the log thread bring goes in, actions come out in order.
 
 use crate::alarm::Alarm;
+use crate::busy_poll::{BusyPoll, Polled};
 use crate::client::READ_BYTES;
 use crate::clock;
 use crate::conn::Conn;
@@ -16,6 +17,7 @@ use node::{ConnId, Output, Request, Status};
 use protocol::{Action, Host, Protocol};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::rc::Rc;
 use std::sync::Arc;
 use stdx::{Duration, NodeId, Now, Numbered, Position};
@@ -85,6 +87,7 @@ pub(crate) struct Shard<P: Protocol> {
     pub(crate) greeting: Cell<usize>,
     /// Clients turned away at `max_clients`.
     pub(crate) refused: Cell<u64>,
+    pub(crate) polled: Polled,
     pub(crate) draining: Cell<bool>,
     pub(crate) drained: Notify,
     pub(crate) scratch: RefCell<Box<[u8]>>,
@@ -96,6 +99,7 @@ pub(crate) struct Parts<P: Protocol> {
     pub(crate) links: Links,
     pub(crate) max_clients: usize,
     pub(crate) max_value: usize,
+    pub(crate) polled: Polled,
 }
 
 impl<P: Served> Shard<P> {
@@ -112,6 +116,7 @@ impl<P: Served> Shard<P> {
             max_value: parts.max_value,
             greeting: Cell::new(0),
             refused: Cell::new(0),
+            polled: parts.polled,
             draining: Cell::new(false),
             drained: Notify::new(),
             scratch: RefCell::new(vec![0; READ_BYTES].into_boxed_slice()),
@@ -187,6 +192,7 @@ pub(crate) struct Turns<P: Protocol> {
     told_ready: bool,
     alarm: Alarm,
     courtesy: Courtesy,
+    poll: BusyPoll,
     /// By how much the wall clock may be off.
     clock_error: Duration,
 }
@@ -197,6 +203,7 @@ impl<P: Served> Turns<P> {
         (log, tables): (LogThread, TableThread),
         progress: Progress,
         clock_error: Duration,
+        poll: BusyPoll,
     ) -> Turns<P> {
         Turns {
             shard,
@@ -211,6 +218,7 @@ impl<P: Served> Turns<P> {
             told_ready: false,
             alarm: Alarm::new(),
             courtesy: Courtesy::default(),
+            poll,
             clock_error,
         }
     }
@@ -235,9 +243,9 @@ impl<P: Served> Turns<P> {
 
     /// Lets others lead. Clients are served meanwhile, as at any node.
     async fn resign(&mut self) {
-        let until = clock::now().mono + HANDOVER;
+        let until = clock::mono() + HANDOVER;
         let mut is_told = false;
-        while clock::now().mono < until {
+        while clock::mono() < until {
             is_told = is_told || self.shard.host.borrow_mut().request(Request::Resign).is_ok();
             self.round();
             let is_busy = |host: &Host<P>| host.ready() || host.core().is_resigning();
@@ -252,10 +260,10 @@ impl<P: Served> Turns<P> {
         let shard = Rc::clone(&self.shard);
         shard.draining.set(true);
         shard.drained.notify_waiters();
-        let until = clock::now().mono + patience;
+        let until = clock::mono() + patience;
         loop {
             self.round();
-            let left = until.since(clock::now().mono);
+            let left = until.since(clock::mono());
             if shard.quiet() && !shard.host.borrow().ready() {
                 break;
             }
@@ -269,8 +277,8 @@ impl<P: Served> Turns<P> {
             conn.cut();
         }
         // The node hears of it and says so: elements that its clients waited for go to others.
-        let until = clock::now().mono + FAREWELL;
-        while clock::now().mono < until
+        let until = clock::mono() + FAREWELL;
+        while clock::mono() < until
             && (shard.host.borrow().ready()
                 || shard.clients.borrow().len() + shard.lines.count() > 0)
         {
@@ -286,7 +294,7 @@ impl<P: Served> Turns<P> {
         }
         self.hear_tables();
         let mut host = self.shard.host.borrow_mut();
-        let due = host.deadline().is_some_and(|at| at <= clock::now().mono);
+        let due = host.deadline().is_some_and(|at| at <= clock::mono());
         if due || host.ready() {
             host.turn(&mut || clock::within(self.clock_error), &mut self.actions);
         }
@@ -308,6 +316,7 @@ impl<P: Served> Turns<P> {
             return tokio::task::yield_now().await;
         }
         self.alarm.set(self.shard.host.borrow().deadline());
+        self.poll.begin(clock::mono());
         tokio::select! {
             biased;
             answer = self.log.answers.recv() => match answer {
@@ -320,7 +329,9 @@ impl<P: Served> Turns<P> {
             },
             () = self.shard.wake.notified() => {}
             () = self.alarm.rings() => {}
+            never = stay_awake(&mut self.poll) => match never {},
         }
+        self.poll.end(clock::mono());
     }
 
     /// Hands over what the engine has answered, in order, as far as there is room.
@@ -424,6 +435,16 @@ impl<P: Served> Turns<P> {
             }
         }
     }
+}
+
+/// Keeps the runtime looking at its sockets instead of sleeping on them, for as long as that pays.
+async fn stay_awake(poll: &mut BusyPoll) -> Infallible {
+    while poll.again() {
+        // The runtime asks the kernel during the first; the readers that it has woken run during the second.
+        tokio::task::yield_now().await;
+        tokio::task::yield_now().await;
+    }
+    std::future::pending().await
 }
 
 /// The node cannot go on: what it promised may not be on its disk. The whole process ends, and with it every

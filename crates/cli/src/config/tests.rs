@@ -31,6 +31,20 @@ fn a_whole_file() {
     assert_eq!(config.requirepass.as_deref(), Some("secret"));
 }
 
+#[test]
+fn busy_polling_is_off_or_short() {
+    let line = |value| format!("busy-poll = \"{value}\"\nhttp =");
+    for (value, micros) in [("off", 0), ("200us", 200), ("10ms", 10_000)] {
+        let text = GOOD.replacen("http =", &line(value), 1);
+        let config = Config::parse("node.toml", &text, Begin::Configured).unwrap();
+        assert_eq!(config.busy_poll, Some(Duration::from_micros(micros)));
+    }
+    for value in ["0ms", "11ms", "1s", "5", "5off", "us", "99999999999999999ms"] {
+        let expected = "expected \"off\", or a time from \"1us\" to \"10ms\"";
+        assert!(error("http =", &line(value)).ends_with(expected), "{value}");
+    }
+}
+
 /// The error after replacing `from` by `to`.
 fn error(from: &str, to: &str) -> String {
     let text = GOOD.replacen(from, to, 1);
@@ -53,8 +67,9 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "node.toml:6: `htpp`: unknown field `htpp`, expected one of `cluster`, `node`, `dir`, \
              `client`, `peer`, `http`, `etcd`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
-             `requirepass`, `cluster-mode`, `tls`, `max-value`, `max-clients`, `snapshot-bytes`, `test-brake`, \
-              `transfer-rate`, `memory`, `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
+             `requirepass`, `cluster-mode`, `tls`, `max-value`, `max-clients`, `busy-poll`, `snapshot-bytes`, \
+             `test-brake`, `transfer-rate`, `memory`, \
+             `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
         ),
         (
             "request-timeout =",

@@ -44,7 +44,7 @@ fn metrics_have_base_units_and_totals() {
         speaks: 2,
         ..Status::default()
     };
-    let text = render(&status, Machine { clients: 5, refused: 1, peers, log });
+    let text = render(&status, Machine { clients: 5, refused: 1, polled: 0.5, peers, log });
     for line in [
         "atoll_commands_total 12",
         "atoll_clients 5",
@@ -56,6 +56,7 @@ fn metrics_have_base_units_and_totals() {
         "atoll_raft_term{keyspace=\"default\"} 4",
         "atoll_raft_applied_index{keyspace=\"default\"} 17",
         "atoll_raft_leader{keyspace=\"default\"} 0",
+        "atoll_busy_poll_seconds_total 0.5",
         "atoll_log_syncs_total 1",
         "atoll_log_sync_seconds_count 1",
         "atoll_peer_up{peer=\"2\"} 1",

@@ -1,8 +1,9 @@
 //! The log thread.
 
+use crate::busy_poll::{BusyPoll, Polled};
 use crate::journal::{Job, Journal, LogThread};
 use crate::metrics::LogMetrics;
-use stdx::Position;
+use stdx::{Duration, Position};
 use wire::Batch;
 
 /// Fails the write that ends at `fails`.
@@ -37,7 +38,8 @@ fn job(first: u64) -> Job {
 #[test]
 fn each_write_is_answered_and_a_failure_is_the_last_answer() {
     let journal = Failing { fails: 3, chores: 5 };
-    let mut log = LogThread::spawn("log".to_owned(), journal, LogMetrics::default());
+    let poll = BusyPoll::new(Duration::from_millis(1), Polled::default());
+    let mut log = LogThread::spawn("log".to_owned(), journal, LogMetrics::default(), poll);
     for first in 0..2 {
         log.write(job(first));
         assert_eq!(log.answers.blocking_recv(), Some(Ok(job(first).batch)));
