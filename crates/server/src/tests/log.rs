@@ -50,3 +50,17 @@ fn each_write_is_answered_and_a_failure_is_the_last_answer() {
     assert_eq!(log.answers.blocking_recv(), None, "nothing is tried after a failed sync");
     log.join();
 }
+
+#[test]
+fn writes_in_quick_succession_are_polled_for() {
+    let (journal, polled) = (Failing { fails: 0, chores: 0 }, Polled::default());
+    let poll = BusyPoll::new(Duration::from_millis(10), polled.clone());
+    let mut log = LogThread::spawn("log".to_owned(), journal, LogMetrics::default(), poll);
+    let has_polled = (0..10_000_000).any(|first| {
+        log.write(job(first));
+        assert_eq!(log.answers.blocking_recv(), Some(Ok(job(first).batch)));
+        polled.get() > 0.0
+    });
+    assert!(has_polled);
+    log.join();
+}

@@ -138,16 +138,39 @@ fn draining_answers_what_was_asked_and_then_closes() {
     node.join().unwrap();
 }
 
+fn page(node: &NodeHandle, path: &str) -> String {
+    let mut stream = TcpStream::connect(node.addresses().http.unwrap()).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    let ask = format!("GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+    stream.write_all(ask.as_bytes()).unwrap();
+    String::from_utf8(rest(&mut stream)).unwrap()
+}
+
+#[test]
+fn a_client_that_keeps_asking_is_polled_for_unless_that_is_off() {
+    let [(polls, _one), (sleeps, _other)] = [10, 0].map(|millis| {
+        let dir = tempfile::tempdir().unwrap();
+        let mut options = options("test", 1, dir.path(), Vec::new());
+        options.busy_poll = Duration::from_millis(millis);
+        (run(options, Listeners::bind(&any(), false).unwrap()), dir)
+    });
+    let ask = |node: &NodeHandle| {
+        let mut stream = connect(node);
+        (0..5_000).for_each(|_| talk(&mut stream, b"PING\r\n", b"+PONG\r\n"));
+        !page(node, "/metrics").contains("\natoll_busy_poll_seconds_total 0.0\n")
+    };
+    let has_polled = (0..200).any(|_| {
+        assert!(!ask(&sleeps), "it polled");
+        ask(&polls)
+    });
+    assert!(has_polled, "a million requests, one after the other");
+    [polls, sleeps].into_iter().for_each(stop);
+}
+
 #[test]
 fn http_pages() {
     let (node, _dir) = alone();
-    let get = |path: &str| {
-        let mut stream = TcpStream::connect(node.addresses().http.unwrap()).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        let ask = format!("GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
-        stream.write_all(ask.as_bytes()).unwrap();
-        String::from_utf8(rest(&mut stream)).unwrap()
-    };
+    let get = |path: &str| page(&node, path);
     assert!(get("/livez").starts_with("HTTP/1.1 200 OK"));
     assert!(get("/readyz").ends_with("ready\n"));
     talk(&mut connect(&node), b"KEEP a\r\n", b"+OK\r\n");
