@@ -7,8 +7,9 @@ use crate::seed::Seed;
 use crate::{Failure, client, memory, nodes};
 use server::{Addresses, Listeners, NodeOptions, Secured, TlsFiles};
 
-/// Segments of the log that are kept ready: with the one in use, what is written between two snapshots.
-const SEGMENTS_AHEAD: usize = 4;
+/// Segments of the log that are kept ready: with the one in use, what is written between two snapshots, and a
+/// snapshot of half as much.
+const SEGMENTS_AHEAD: usize = 6;
 
 pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let file = &args.config;
