@@ -191,6 +191,15 @@ fn place_sum(group: GroupId, index: u64, seq: u64, whole: Option<u32>, content: 
     crc32c_append(crc32c(&place), content)
 }
 
+/// Both in one piece. By way of a vector, a chunk would be copied twice, each time into memory that is cold.
+fn joined(head: &[u8], rest: &[u8]) -> Bytes {
+    let mut both: Bytes = core::iter::repeat_n(0, head.len() + rest.len()).collect();
+    let room = Bytes::get_mut(&mut both).expect("not shared yet");
+    room[..head.len()].copy_from_slice(head);
+    room[head.len()..].copy_from_slice(rest);
+    both
+}
+
 /// The chunks of one snapshot so far: seals them as they are made, opens them as they come.
 #[derive(Clone, Debug)]
 pub(crate) struct Chunks {
@@ -231,12 +240,10 @@ impl Chunks {
         let whole = last.then_some(sums);
         self.sums = sums;
         let sum = if last { place_sum(group, index, seq, whole, content) } else { inner };
-        let mut out = Vec::with_capacity(content.len() + 32);
-        out.extend_from_slice(&[SEALED, VERSION]);
-        (seq, sum).encode(&mut out);
-        whole.encode(&mut out);
-        out.extend_from_slice(content);
-        Bytes::from(out)
+        let mut head = vec![SEALED, VERSION];
+        (seq, sum).encode(&mut head);
+        whole.encode(&mut head);
+        joined(&head, content)
     }
 
     /// The content of the next chunk.

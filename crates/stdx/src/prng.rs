@@ -17,9 +17,11 @@ fn split_mix(state: &mut u64) -> u64 {
 
 impl Prng {
     /// A generator from a seed; equal seeds give equal sequences for ever.
+    #[inline] // Each command draws once from a new one, which needs half of its words.
     pub fn new(seed: u64) -> Prng {
         let mut state = seed;
-        Prng(core::array::from_fn(|_| split_mix(&mut state)))
+        let mut word = || split_mix(&mut state);
+        Prng([word(), word(), word(), word()])
     }
 
     /// A generator of its own for `label`, so that drawing from one never shifts another.

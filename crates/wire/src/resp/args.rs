@@ -24,6 +24,7 @@ const IN_PLACE: usize = 5;
 #[derive(Clone, Debug, Default)]
 struct Places {
     len: u32,
+    /// Those that are not used are empty.
     first: [(u32, u32); IN_PLACE],
     rest: Option<Rc<Vec<(u32, u32)>>>,
 }
@@ -169,7 +170,9 @@ impl Args {
 
     /// How many bytes the arguments take together.
     pub fn bytes_len(&self) -> usize {
-        (0..self.len()).map(|i| self.places.get(i).len()).sum()
+        let sum = |places: &[(u32, u32)]| places.iter().map(|(_, len)| *len as usize).sum();
+        let first: usize = sum(&self.places.first);
+        first + self.places.rest.as_ref().map_or(0, |rest| sum(rest))
     }
 
     /// Argument `i`, 0 being the name. Panics if there is none.
