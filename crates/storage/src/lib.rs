@@ -14,6 +14,7 @@
 //! | `log/scan` | every batch header that verifies, file by file |
 //! | `log/recover` | what of them is the log: kept, torn, damaged |
 //! | `log/slots` | segment files: written with zeros ahead of time, recycled when released |
+//! | `log/staging` | the memory from which the disk takes a write |
 //! | `table` | [`Table`]: state in the order of a fixed hash; [`hash_of`] |
 //! | `table/memory` | [`MemoryTable`]: the one in memory; `key`: a key as it keeps it |
 //! | `table/prefetch` | [`prefetch`]: memory that will be read soon |

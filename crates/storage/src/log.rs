@@ -5,6 +5,7 @@ mod layout;
 mod recover;
 mod scan;
 mod slots;
+mod staging;
 
 pub use error::LogError;
 
@@ -13,6 +14,7 @@ use core::fmt;
 use core::ops::Range;
 use layout::{Before, Place, Records};
 use slots::{Name, Segment, Slots};
+use staging::Staging;
 use std::collections::VecDeque;
 use stdx::{Planted, Position};
 use wire::Batch;
@@ -138,7 +140,9 @@ pub struct Log<D: Disk> {
     /// Slots written to since the last sync, in order.
     dirty: Vec<u32>,
     kept: Vec<Kept>,
-    buffer: Vec<u8>,
+    staging: Staging,
+    /// How many bytes the last batch took.
+    last_size: u64,
     name: Name,
     failed: bool,
 }
@@ -154,7 +158,8 @@ impl<D: Disk> Log<D> {
     /// batch at a time and skips what recovery found damaged. Only before the first append.
     pub fn replay(&mut self, each: &mut dyn FnMut(Position, u64, &[u8])) -> Result<(), LogError> {
         let kept = core::mem::take(&mut self.kept);
-        let result = kept.iter().try_for_each(|batch| self.replay_batch(*batch, each));
+        let mut buffer = Vec::new();
+        let result = kept.iter().try_for_each(|batch| self.replay_batch(*batch, &mut buffer, each));
         self.kept = kept;
         result
     }
@@ -162,14 +167,15 @@ impl<D: Disk> Log<D> {
     fn replay_batch(
         &mut self,
         batch: Kept,
+        buffer: &mut Vec<u8>,
         each: &mut dyn FnMut(Position, u64, &[u8]),
     ) -> Result<(), LogError> {
         let file = self.name.of(batch.slot);
         let span = usize::try_from(batch.span).expect("a batch was in memory once");
-        self.buffer.resize(span, 0);
-        self.disk.read_at(file, batch.offset, &mut self.buffer)?;
+        buffer.resize(span, 0);
+        self.disk.read_at(file, batch.offset, buffer)?;
         let changed = || LogError::Changed { file: file.to_string(), offset: batch.offset };
-        let (header, content) = scan::batch_of(&self.buffer).ok_or_else(changed)?;
+        let (header, content) = scan::batch_of(buffer).ok_or_else(changed)?;
         if header.first != batch.first {
             return Err(changed());
         }
@@ -214,10 +220,11 @@ impl<D: Disk> Log<D> {
             start,
             before: self.last,
         };
-        let skip = layout::aligned(&mut self.buffer, size);
-        self.last = layout::encode(batch, place, &mut self.buffer)?;
+        self.last = layout::encode(batch, place, self.staging.begin(size))?;
         assert!(last.used + size <= last.size, "a batch never crosses its segment's end");
-        self.disk.write_at(self.name.of(last.slot), last.used, &self.buffer[skip..])?;
+        self.disk.write_at(self.name.of(last.slot), last.used, self.staging.write())?;
+        self.staging.end();
+        self.last_size = size;
         last.used += size;
         last.end = batch.end();
         if self.dirty.last() != Some(&last.slot) {
@@ -225,8 +232,6 @@ impl<D: Disk> Log<D> {
         }
         self.next = batch.end();
         self.claimed = [self.claimed[1], start];
-        // One huge batch must not pin its size in memory.
-        self.buffer.shrink_to(4 << 20);
         Ok(())
     }
 
@@ -300,9 +305,9 @@ impl<D: Disk> Log<D> {
     /// Whether the next segment would not be ready in time: [`Log::maintain`] should not wait for an idle moment. Not
     /// after a large batch, for which growing a file costs less than writing it twice.
     pub fn is_short(&self) -> bool {
-        const LARGE: usize = 64 << 10;
+        const LARGE: u64 = 64 << 10;
         let used = self.segments.back().map_or(0, |last| last.used);
-        self.buffer.len() < LARGE && self.slots.is_short(used)
+        self.last_size < LARGE && self.slots.is_short(used)
     }
 
     /// The position the next batch must begin with.
@@ -361,7 +366,7 @@ impl<D: Disk + Clone> Clone for Log<D> {
             dirty: self.dirty.clone(),
             kept: self.kept.clone(),
             name: Name::default(),
-            buffer: Vec::new(),
+            staging: Staging::default(),
             ..*self
         }
     }

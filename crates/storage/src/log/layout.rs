@@ -240,17 +240,6 @@ pub(crate) fn size_of(batch: &Batch) -> u64 {
     padded((HEADER + batch.len() * RECORD_HEAD + batch.bytes_len()) as u64)
 }
 
-/// Empties `buffer` up to a place from which a disk can take `size` bytes without copying them first
-/// ([`crate::Disk::write_at`]).
-pub(crate) fn aligned(buffer: &mut Vec<u8>, size: u64) -> usize {
-    const PAGE: usize = 4096;
-    buffer.clear();
-    buffer.reserve(usize::try_from(size).expect("it is in memory already") + PAGE);
-    let skip = buffer.as_ptr().align_offset(PAGE);
-    buffer.resize(skip, 0);
-    skip
-}
-
 /// Appends `batch` to `out` as it stands on disk, padding included; answers what the next header says of it.
 pub(crate) fn encode(batch: &Batch, place: Place, out: &mut Vec<u8>) -> Result<Before, LogError> {
     let start = out.len();

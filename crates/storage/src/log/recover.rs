@@ -293,7 +293,8 @@ impl<'a> Walk<'a> {
             last: self.last,
             dirty: Vec::new(),
             kept: self.kept,
-            buffer: Vec::new(),
+            staging: super::Staging::default(),
+            last_size: 0,
             name: slots::Name::default(),
             failed: false,
         };

@@ -2,7 +2,7 @@
 //! with zeros before use, since syncing a write into a written file takes half the time of one that grows it
 //! (`fallocate` alone does not help), and recycled after.
 
-use super::{LogConfig, LogError, layout};
+use super::{LogConfig, LogError, Staging, layout};
 use crate::Disk;
 use stdx::{Mutant, Planted, Position};
 
@@ -130,12 +130,12 @@ impl Slots {
             (self.highest, 0)
         });
         let len = (self.segment_bytes - done).min(self.piece_bytes);
-        let mut zeros = Vec::new();
-        let skip = layout::aligned(&mut zeros, len);
-        zeros.resize(skip + usize::try_from(len).expect("a piece is small"), 0);
+        let mut zeros = Staging::default();
+        let out = zeros.begin(len);
+        out.resize(out.len() + usize::try_from(len).expect("a piece is small"), 0);
         self.filling = Some((slot, done + len));
         self.folder_dirty = true;
-        disk.write_at(&name(slot), done, &zeros[skip..])?;
+        disk.write_at(&name(slot), done, zeros.write())?;
         // Piece by piece: one sync of a whole segment's zeros would hold up the commits behind it.
         disk.sync(&name(slot))?;
         if done + len < self.segment_bytes {
