@@ -48,7 +48,10 @@ impl Classes {
 
     /// Whether any event goes to any channel.
     pub fn is_heard(self) -> bool {
-        (self.has('K') || self.has('E')) && LETTERS[..11].chars().any(|letter| self.has(letter))
+        // Asked for every entry, and mostly there is no letter at all.
+        self.0 != 0
+            && (self.has('K') || self.has('E'))
+            && LETTERS[..11].chars().any(|letter| self.has(letter))
     }
 }
 
@@ -88,6 +91,7 @@ pub(crate) struct Heard {
 }
 
 impl Heard {
+    #[inline(never)]
     pub(crate) fn note(&mut self, key: &[u8], change: Change) {
         match change {
             Change::Expired => self.say('x', "expired", key),

@@ -200,8 +200,8 @@ pub fn table() -> impl Iterator<Item = &'static Spec> {
 /// A power of two, well above the number of commands: most names are found at the first look.
 const SLOTS: usize = 512;
 
-/// Every command in the first free slot from its name's on, so that a lookup compares one or two names.
-static INDEX: [Option<&'static Spec>; SLOTS] = {
+/// Every command in the first free slot from its [`word`]'s on, so that a lookup compares one or two numbers.
+static INDEX: [Option<(u64, &'static Spec)>; SLOTS] = {
     let mut slots = [None; SLOTS];
     let (mut family, mut row) = (0, 0);
     while family < commands::FAMILIES.len() {
@@ -211,31 +211,45 @@ static INDEX: [Option<&'static Spec>; SLOTS] = {
             continue;
         }
         let spec = &commands::FAMILIES[family][row];
-        let mut at = slot(spec.name.as_bytes());
+        let word = word(spec.name.as_bytes());
+        let mut at = slot(word);
         while slots[at].is_some() {
             at = (at + 1) % SLOTS;
         }
-        slots[at] = Some(spec);
+        slots[at] = Some((word, spec));
         row += 1;
     }
     slots
 };
 
-/// Where a name is looked for, whatever the case of its letters.
-const fn slot(name: &[u8]) -> usize {
-    let (mut hash, mut i) = (name.len(), 0);
-    while i < name.len() && i < 16 {
-        hash = hash.wrapping_mul(31) ^ (name[i] | 0x20) as usize;
+/// So many letters of a name are one number.
+const WORD: usize = size_of::<u64>();
+
+/// The first letters of a name in lower case, as a number.
+const fn word(name: &[u8]) -> u64 {
+    let (mut word, mut i) = (0, 0);
+    while i < name.len() && i < WORD {
+        word = word << 8 | name[i].to_ascii_lowercase() as u64;
         i += 1;
     }
-    (hash ^ (hash >> 8)) % SLOTS
+    word
+}
+
+/// Where a word is looked for (Knuth's multiplicative hashing).
+const fn slot(word: u64) -> usize {
+    (word.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - SLOTS.ilog2())) as usize
 }
 
 /// The command of this name, whatever the case of its letters.
 pub fn lookup(name: &[u8]) -> Option<&'static Spec> {
-    let mut at = slot(name);
-    while let Some(spec) = INDEX[at] {
-        if spec.name.as_bytes().eq_ignore_ascii_case(name) {
+    let word = word(name);
+    let mut at = slot(word);
+    while let Some((known, spec)) = INDEX[at] {
+        let mut rest = spec.name.bytes().zip(name).skip(WORD);
+        if known == word
+            && spec.name.len() == name.len()
+            && rest.all(|(known, letter)| known == letter.to_ascii_lowercase())
+        {
             return Some(spec);
         }
         at = (at + 1) % SLOTS;
@@ -244,11 +258,14 @@ pub fn lookup(name: &[u8]) -> Option<&'static Spec> {
 }
 
 /// Whether the number of arguments is one that the command takes, and its subcommand if it is a container's.
+#[inline]
 pub fn arity_ok(spec: &Spec, args: &Args) -> bool {
-    takes(spec.arity, args)
-        && (spec.subs.is_empty()
-            || args.len() == 1
-            || subcommand(spec, args.get(1)).is_some_and(|sub| takes(sub.arity, args)))
+    takes(spec.arity, args) && (spec.subs.is_empty() || subcommand_takes(spec, args))
+}
+
+#[cold]
+fn subcommand_takes(spec: &Spec, args: &Args) -> bool {
+    args.len() == 1 || subcommand(spec, args.get(1)).is_some_and(|sub| takes(sub.arity, args))
 }
 
 fn takes(arity: i32, args: &Args) -> bool {
@@ -257,6 +274,7 @@ fn takes(arity: i32, args: &Args) -> bool {
 }
 
 /// The reply to a command that [`arity_ok`] refuses.
+#[cold]
 pub fn misused(spec: &Spec, args: &Args) -> Reply {
     let Some(sub) = args.try_get(1).filter(|_| !spec.subs.is_empty()) else {
         return wrong_arity(spec);
@@ -336,6 +354,7 @@ pub fn wrong_arity(spec: &Spec) -> Reply {
 const REPEATED: usize = 128;
 
 /// The reply to a command that does not exist: clients look for its first two words.
+#[cold]
 pub fn unknown(args: &Args) -> Reply {
     let name = &args.name()[..args.name().len().min(REPEATED)];
     let mut rest = Vec::new();

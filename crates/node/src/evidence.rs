@@ -183,9 +183,15 @@ impl Evidence {
 
 impl Conn {
     /// Encodes the reply to the command at this place of a batch, and before it what it rests on, if that is wanted.
+    #[inline]
     pub(crate) fn reply_with_evidence(&mut self, place: usize, reply: &Reply) {
+        if self.evidence.is_some() { self.reply_and_show(place, reply) } else { self.reply(reply) }
+    }
+
+    #[inline(never)]
+    fn reply_and_show(&mut self, place: usize, reply: &Reply) {
         let heard = self.is_heard();
-        let Some(evidence) = &mut self.evidence else { return self.reply(reply) };
+        let evidence = self.evidence.as_mut().expect("it is wanted");
         let own = evidence.next.remove(&place).unwrap_or_default();
         let last = rows(&own.iter().chain(&evidence.all).collect::<Vec<&Share>>());
         if self.version == Version::Resp3 && heard && !last.is_empty() {

@@ -42,6 +42,8 @@ struct Period {
 #[derive(Clone, Debug)]
 struct Counter {
     key: Bytes,
+    /// Of the key: most looks are at one that no counter has.
+    hash: u64,
     count: u64,
     /// So much of the count may be of others.
     inherited: u64,
@@ -76,18 +78,20 @@ pub struct Traffic {
 
 impl Period {
     fn look(&mut self, key: &[u8]) {
-        let key = &key[..key.len().min(LONGEST)];
+        let key = Bytes::from(&key[..key.len().min(LONGEST)]);
+        let hash = storage::hash_of(&key);
         self.seen += 1;
         let place = (self.seen % NEWEST as u64) as usize;
         match self.newest.get_mut(place) {
-            Some(old) => *old = Bytes::from(key),
-            None => self.newest.push(Bytes::from(key)),
+            Some(old) => *old = Bytes::clone(&key),
+            None => self.newest.push(Bytes::clone(&key)),
         }
-        if let Some(counter) = self.counters.iter_mut().find(|counter| *counter.key == *key) {
+        if let Some(counter) = self.counters.iter_mut().find(|it| it.hash == hash && it.key == key)
+        {
             counter.count += 1;
             return;
         }
-        let mut new = Counter { key: Bytes::from(key), count: 1, inherited: 0 };
+        let mut new = Counter { key, hash, count: 1, inherited: 0 };
         if self.counters.len() < COUNTERS {
             self.counters.push(new);
             return;

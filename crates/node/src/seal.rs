@@ -82,7 +82,9 @@ fn compare(sealed: u32, found: u32, planted: Planted) -> Result<(), Broken> {
 pub(crate) fn command(group: GroupId, proposal: &Proposal, room: &mut Vec<u8>) -> Bytes {
     let chance = proposal.seed & !u64::from(u32::MAX);
     room.clear();
-    room.reserve(GROUP + 3 * WIDE + proposal.body.operation.bytes());
+    if room.capacity() == 0 {
+        room.reserve(GROUP + 3 * WIDE + proposal.body.operation.bytes());
+    }
     room.extend_from_slice(&group.to_le_bytes());
     proposal.stamp.encode(room);
     let at = room.len();

@@ -71,6 +71,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The next `len` bytes.
+    #[inline]
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], WireError> {
         let (head, rest) = self.rest.split_at_checked(len).ok_or(WireError::Truncated)?;
         self.rest = rest;
@@ -83,12 +84,14 @@ impl<'a> Reader<'a> {
     }
 
     /// A count of things that take at least one byte each, so it cannot exceed what is left.
+    #[inline]
     pub fn count(&mut self) -> Result<usize, WireError> {
         let count = usize::decode(self)?;
         if count > self.remaining() { Err(WireError::Truncated) } else { Ok(count) }
     }
 
     /// A length-prefixed byte string, borrowed.
+    #[inline]
     pub fn bytes(&mut self) -> Result<&'a [u8], WireError> {
         let len = self.count()?;
         self.take(len)
@@ -171,18 +174,23 @@ impl Wire for u64 {
 }
 
 /// The number that `bytes` begin with, and what follows it.
+#[inline(never)]
 fn any_number(bytes: &[u8]) -> Result<(u64, &[u8]), WireError> {
+    /// So many bytes have seven bits each; one more has the last bit.
+    const FULL: usize = 9;
     let mut value = 0u64;
-    for (at, byte) in bytes.iter().enumerate() {
-        if at == 9 && *byte > 1 {
-            return Err(WireError::Invalid("u64"));
-        }
+    for at in 0..FULL {
+        let byte = bytes.get(at).ok_or(WireError::Truncated)?;
         value |= u64::from(byte & 0x7f) << (7 * at);
         if byte & 0x80 == 0 {
             return Ok((value, &bytes[at + 1..]));
         }
     }
-    Err(WireError::Truncated)
+    match &bytes[FULL..] {
+        [last @ (0 | 1), rest @ ..] => Ok((value | u64::from(*last) << 63, rest)),
+        [_, ..] => Err(WireError::Invalid("u64")),
+        [] => Err(WireError::Truncated),
+    }
 }
 
 macro_rules! narrow {
@@ -191,6 +199,7 @@ macro_rules! narrow {
             fn encode(&self, out: &mut Vec<u8>) {
                 (*self as u64).encode(out);
             }
+            #[inline]
             fn decode(from: &mut Reader<'_>) -> Result<$ty, WireError> {
                 $ty::try_from(u64::decode(from)?).map_err(|_| WireError::Invalid(stringify!($ty)))
             }

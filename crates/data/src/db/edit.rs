@@ -45,7 +45,9 @@ impl Db {
             Some(before)
         });
         let Some(before) = written.flatten() else { return false };
-        self.index(key, before, expiry);
+        if before != expiry {
+            self.index(key, before, expiry);
+        }
         self.note(key, Change::Written { new: false, expires: expiry.is_some() });
         true
     }

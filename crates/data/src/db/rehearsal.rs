@@ -57,7 +57,15 @@ impl Db {
     }
 
     /// What is under `key` is about to change.
+    #[inline]
     pub(super) fn keep(&mut self, key: &[u8]) {
+        if self.before.is_some() {
+            self.keep_once(key);
+        }
+    }
+
+    #[cold]
+    fn keep_once(&mut self, key: &[u8]) {
         if let Some(before) = &mut self.before
             && !before.entries.contains_key(key)
         {

@@ -33,6 +33,10 @@ fn rows_make_sense() {
     for none in ["", "ge", "gett", "xget", "a command of more than sixteen bytes"] {
         assert!(lookup(none.as_bytes()).is_none());
     }
+    // Only the first eight letters are one number.
+    for none in ["\0get", "get\0", "zrangeby", "zrangebyscorf", "zrangebyscore ", "sort\x7fro"] {
+        assert!(lookup(none.as_bytes()).is_none(), "{none:?}");
+    }
     names.sort_unstable();
     names.dedup();
     assert_eq!(names.len(), table().count(), "a name twice");

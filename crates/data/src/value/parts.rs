@@ -18,6 +18,20 @@ const LARGE: u8 = 1;
 /// A small set in which only integers ever were.
 const INTEGERS: u8 = 2;
 
+impl Collection {
+    /// As [`Value::encode_part`], without kind and form; how many elements it wrote.
+    #[inline(never)]
+    fn encode_from(&self, from: usize, max_bytes: usize, out: &mut Vec<u8>) -> usize {
+        match self {
+            Collection::Hash(hash) => keyed(&hash.0, from, max_bytes, out),
+            Collection::Set(set) => keyed(&set.members, from, max_bytes, out),
+            Collection::SortedSet(set) => elements(set.elements(from), max_bytes, out),
+            Collection::List(list) => elements(list.iter(from).map(|one| [one]), max_bytes, out),
+            Collection::Stream(stream) => elements(stream.records(from), max_bytes, out),
+        }
+    }
+}
+
 impl Value {
     /// Which kind and form of bytes it has.
     fn form(&self) -> (u8, u8) {
@@ -39,25 +53,19 @@ impl Value {
     }
 
     /// Writes the elements from `from` on, until they have `max_bytes`; where the next part begins.
+    #[inline]
     pub(crate) fn encode_part(&self, from: usize, max_bytes: usize, out: &mut Vec<u8>) -> usize {
         let (kind, form) = self.form();
         out.extend_from_slice(&[kind, VERSION]);
-        let collection = match self {
+        match self {
             Value::String(bytes) => {
                 bytes.encode(out);
-                return 0;
+                0
             }
             Value::Collection(collection) => {
                 out.push(form);
-                collection
+                from + collection.encode_from(from, max_bytes, out)
             }
-        };
-        from + match &**collection {
-            Collection::Hash(hash) => keyed(&hash.0, from, max_bytes, out),
-            Collection::Set(set) => keyed(&set.members, from, max_bytes, out),
-            Collection::SortedSet(set) => elements(set.elements(from), max_bytes, out),
-            Collection::List(list) => elements(list.iter(from).map(|one| [one]), max_bytes, out),
-            Collection::Stream(stream) => elements(stream.records(from), max_bytes, out),
         }
     }
 

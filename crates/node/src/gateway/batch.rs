@@ -28,20 +28,21 @@ pub(super) struct Pipeline {
     pub(super) only: Option<&'static Spec>,
 }
 
-/// The part of a command's first key that may name a keyspace.
-fn prefix(args: &Args) -> Option<&[u8]> {
-    let key = args.get(1);
-    key.iter().position(|byte| *byte == b':').map(|colon| &key[..colon])
-}
-
-/// How many of `next` in a row have the name, the length and the [`prefix`] of `model`, and fit a batch of `bytes`,
-/// which grows by theirs.
+/// How many of `next` in a row have the name and the length of `model`, name the same keyspace by their first key or
+/// none as well, and fit a batch of `bytes`, which grows by theirs.
+#[inline(never)] // In its caller it has no registers left.
 fn like<'a>(model: &Args, next: impl Iterator<Item = &'a Args>, bytes: &mut usize) -> usize {
-    let (len, name, keyspace) = (model.len(), model.name(), prefix(model));
+    // Byte by byte: names are too short to be worth a call of `memcmp`.
+    let same = |a: &[u8], b: &[u8]| a.len() == b.len() && a.iter().zip(b).all(|(a, b)| a == b);
+    let (len, name, key) = (model.len(), model.name(), model.get(1));
+    let prefix = key.iter().position(|byte| *byte == b':').map(|colon| &key[..=colon]);
+    let is_beside = |key: &[u8]| match prefix {
+        Some(prefix) => key.get(..prefix.len()).is_some_and(|its| same(its, prefix)),
+        None => !key.contains(&b':'),
+    };
     let mut run = 0;
     for args in next {
-        // Byte by byte: a name is too short to be worth a call of `memcmp`.
-        let is_like = args.len() == len && args.name().iter().eq(name) && prefix(args) == keyspace;
+        let is_like = args.len() == len && same(args.name(), name) && is_beside(args.get(1));
         if !is_like || *bytes >= BATCH_BYTES {
             break;
         }
@@ -78,7 +79,12 @@ impl Node {
                 let queue = &mut self.conn(id).queue;
                 let run = like(second, queue.iter().take(most - 2), &mut bytes);
                 items.extend(queue.range(..run).cloned().map(Item::Command));
-                commands.extend(queue.drain(..run));
+                if run == queue.len() {
+                    // In one copy, and the connection keeps no memory for the next.
+                    commands.append(&mut core::mem::take(queue).into());
+                } else {
+                    commands.extend(queue.drain(..run));
+                }
             }
             if commands.len() < most && bytes < BATCH_BYTES {
                 next = self.next_for(now, id, group);

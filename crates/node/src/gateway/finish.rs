@@ -36,6 +36,7 @@ impl Conn {
     }
 
     /// Encodes the reply to one command.
+    #[inline]
     pub(crate) fn reply(&mut self, reply: &Reply) {
         self.answered += 1;
         self.without_evidence();

@@ -80,7 +80,11 @@ impl Node {
     /// A client sent commands.
     pub(crate) fn commands(&mut self, id: ConnId, commands: Vec<Args>) {
         let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
-        conn.queue.extend(commands);
+        if conn.queue.is_empty() {
+            conn.queue = commands.into();
+        } else {
+            conn.queue.extend(commands);
+        }
         self.gateway.ready.push_back(id);
     }
 

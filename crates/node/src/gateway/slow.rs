@@ -8,6 +8,7 @@ use super::{Busy, What};
 use crate::api::ConnId;
 use crate::state::Node;
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
 use stdx::{Duration, Now};
 use wire::resp::{Args, Reply};
 
@@ -35,9 +36,21 @@ struct Entry {
     /// Seconds since 1970.
     at: u64,
     micros: u64,
-    args: Vec<Reply>,
-    client: String,
-    name: String,
+    command: Shortened,
+    /// Its address and its name.
+    client: Rc<(String, String)>,
+}
+
+/// What SLOWLOG repeats of a command. It is put into words when it is asked for: where replicas are far, or a node is
+/// overloaded, every write is slow.
+#[derive(Clone, Debug)]
+struct Shortened {
+    /// The beginnings of the arguments that are repeated, side by side.
+    heads: Vec<u8>,
+    /// How long each of them is; none for a secret.
+    lengths: Vec<Option<usize>>,
+    /// How many are not repeated.
+    more: usize,
 }
 
 /// The slowest command of each second that had a slow one.
@@ -185,9 +198,9 @@ impl Entry {
             Reply::int(self.number),
             Reply::int(self.at),
             Reply::int(self.micros),
-            Reply::Array(self.args.clone()),
-            Reply::bulk(&self.client),
-            Reply::bulk(&self.name),
+            self.command.reply(),
+            Reply::bulk(&self.client.0),
+            Reply::bulk(&self.client.1),
         ])
     }
 }
@@ -202,24 +215,33 @@ fn open_words(args: &Args) -> usize {
     }
 }
 
-/// A command as SLOWLOG has it.
-fn shortened(args: &Args) -> Vec<Reply> {
-    let open = open_words(args);
-    let one = |(at, arg): (usize, &[u8])| match arg.len().checked_sub(ARGUMENT_BYTES) {
-        _ if at >= open => Reply::bulk("(redacted)"),
-        None | Some(0) => Reply::bulk(arg),
-        Some(more) => {
-            let end = format!("... ({more} more bytes)");
-            Reply::bulk([&arg[..ARGUMENT_BYTES], end.as_bytes()].concat())
-        }
-    };
-    let all = args.iter().enumerate();
-    if args.len() <= ARGUMENTS {
-        return all.map(one).collect();
+impl Shortened {
+    fn new(args: &Args) -> Shortened {
+        let open = open_words(args);
+        let count = if args.len() <= ARGUMENTS { args.len() } else { ARGUMENTS - 1 };
+        let mut heads = Vec::with_capacity(args.bytes_len().min(count * ARGUMENT_BYTES));
+        let keep = |(at, arg): (usize, &[u8])| {
+            let arg = (at < open).then_some(arg)?;
+            heads.extend_from_slice(&arg[..arg.len().min(ARGUMENT_BYTES)]);
+            Some(arg.len())
+        };
+        let lengths = args.iter().take(count).enumerate().map(keep).collect();
+        Shortened { heads, lengths, more: args.len() - count }
     }
-    let more = args.len() - ARGUMENTS + 1;
-    let end = Reply::bulk(format!("... ({more} more arguments)"));
-    all.take(ARGUMENTS - 1).map(one).chain([end]).collect()
+
+    fn reply(&self) -> Reply {
+        let mut heads = &self.heads[..];
+        let one = |length: &Option<usize>| {
+            let Some(length) = *length else { return Reply::bulk("(redacted)") };
+            let head = heads.split_off(..length.min(ARGUMENT_BYTES)).expect("kept with its length");
+            match length - head.len() {
+                0 => Reply::bulk(head),
+                more => Reply::bulk([head, format!("... ({more} more bytes)").as_bytes()].concat()),
+            }
+        };
+        let end = (self.more > 0).then(|| format!("... ({} more arguments)", self.more));
+        Reply::Array(self.lengths.iter().map(one).chain(end.map(Reply::bulk)).collect())
+    }
 }
 
 impl Node {
@@ -239,7 +261,7 @@ impl Node {
         let took = (now.mono + whole).since(busy.deadline);
         let slow = &self.gateway.slow;
         if asked && (slow.logs(took) || slow.samples(took)) {
-            busy.commands.iter().for_each(|args| self.note_slow(now, id, took, args));
+            self.note_slow(now, id, took, &busy.commands);
         }
     }
 
@@ -248,24 +270,27 @@ impl Node {
         let waits = |conn: &super::Conn| conn.busy.is_some() || conn.multi.is_some();
         let here = data::lookup(args.name()).is_some_and(|spec| spec.is_gateway());
         if here && !self.gateway.conns.get(&id).is_none_or(waits) {
-            self.note_slow(now, id, Duration::ZERO, args);
+            self.note_slow(now, id, Duration::ZERO, core::slice::from_ref(args));
         }
     }
 
-    fn note_slow(&mut self, now: Now, id: ConnId, took: Duration, args: &Args) {
-        let Some(spec) = data::lookup(args.name()).filter(|spec| !spec.blocking) else { return };
-        let at = now.wall.millis() / 1000;
+    fn note_slow(&mut self, now: Now, id: ConnId, took: Duration, commands: &[Args]) {
         let super::Gateway { slow, conns, .. } = &mut self.gateway;
-        if slow.samples(took) {
-            slow.sample(if spec.has("fast") { "fast-command" } else { "command" }, at, took);
-        }
-        let Some(conn) = conns.get(&id).filter(|_| slow.logs(took)) else { return };
-        let (client, name) = (conn.address.clone(), conn.name.clone());
+        let at = now.wall.millis() / 1000;
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        let entry = Entry { number: slow.next, at, micros, args: shortened(args), client, name };
-        slow.next += 1;
-        slow.log.push_front(entry);
-        slow.fit();
+        let conn = conns.get(&id).filter(|_| slow.logs(took));
+        let client = conn.map(|conn| Rc::new((conn.address.clone(), conn.name.clone())));
+        for args in commands {
+            let Some(spec) = data::lookup(args.name()).filter(|it| !it.blocking) else { continue };
+            if slow.samples(took) {
+                slow.sample(if spec.has("fast") { "fast-command" } else { "command" }, at, took);
+            }
+            let Some(client) = client.clone() else { continue };
+            let (number, command) = (slow.next, Shortened::new(args));
+            slow.next += 1;
+            slow.log.push_front(Entry { number, at, micros, command, client });
+            slow.fit();
+        }
     }
 }
 

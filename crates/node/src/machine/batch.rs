@@ -145,7 +145,9 @@ impl Keys {
                 continue;
             }
             replies.push(item.execute(&mut self.db, cx, data::execute));
-            item.commands().for_each(|args| self.serve(cx, args));
+            if !self.waiters.is_empty() {
+                item.commands().for_each(|args| self.serve(cx, args));
+            }
             if let Item::Effects { commands, .. } = item {
                 published.extend(commands.iter().filter(|args| publishes(args)).cloned());
             }

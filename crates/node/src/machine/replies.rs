@@ -27,6 +27,7 @@ impl Replies {
         self.bytes > BATCH_REPLIES
     }
 
+    #[inline]
     pub(super) fn push(&mut self, reply: Reply) {
         let weight = reply.weight();
         self.bytes += weight;
@@ -35,6 +36,7 @@ impl Replies {
 }
 
 /// What the command did stands; only its answer is too long to give.
+#[cold]
 fn too_long(weight: usize, longest: usize) -> Reply {
     Reply::err(format!("ERR done, but the reply has {weight} bytes, more than {longest}"))
 }

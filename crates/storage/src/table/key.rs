@@ -16,6 +16,7 @@ pub(super) enum Key {
 
 impl Key {
     /// Whether it is `other`. Most keys are two words that overlap, and a call of `memcmp` costs several times that.
+    #[inline]
     pub(super) fn is(&self, other: &[u8]) -> bool {
         fn ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
             a.first_chunk::<N>() == b.first_chunk() && a.last_chunk::<N>() == b.last_chunk()

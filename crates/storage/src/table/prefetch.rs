@@ -11,9 +11,11 @@ const MOST: usize = 8 * LINE;
 const SECOND: i32 = 1;
 
 fn lines(first: *const u8, len: usize) {
-    let skew = first.addr() % LINE;
-    for at in (0..skew + len.min(MOST)).step_by(LINE) {
-        branches::prefetch_read_data::<u8, SECOND>(first.wrapping_sub(skew).wrapping_add(at));
+    let (mut line, end) =
+        (first.wrapping_sub(first.addr() % LINE), first.wrapping_add(len.min(MOST)));
+    while line < end {
+        branches::prefetch_read_data::<u8, SECOND>(line);
+        line = line.wrapping_add(LINE);
     }
 }
 

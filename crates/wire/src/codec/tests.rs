@@ -64,6 +64,17 @@ fn golden_bytes() {
 }
 
 #[test]
+fn a_number_has_ten_bytes_at_most() {
+    for value in (0..64).flat_map(|bit| [(1u64 << bit) - 1, 1 << bit]).chain([u64::MAX]) {
+        let bytes = encode(&value);
+        assert_eq!(decode_all(&bytes), Ok(value));
+        assert_eq!(decode_all::<u64>(&bytes[..bytes.len() - 1]), Err(WireError::Truncated));
+    }
+    let too_large = [&[0xff; 9][..], &[2]].concat();
+    assert_eq!(decode_all::<u64>(&too_large), Err(WireError::Invalid("u64")));
+}
+
+#[test]
 fn errors_name_what_was_there() {
     let of = |error: WireError| error.to_string();
     assert_eq!(of(decode_all::<Shape>(&[4, 3]).unwrap_err()), "unknown kind 4 of Shape");

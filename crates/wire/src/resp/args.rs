@@ -51,13 +51,16 @@ impl Places {
         self.len += 1;
     }
 
-    fn get(&self, i: usize) -> Range<usize> {
-        assert!(i < self.len as usize, "argument {i} of {}", self.len);
-        let (from, len) = match (i.checked_sub(IN_PLACE), &self.rest) {
-            (Some(i), Some(rest)) => rest[i],
-            _ => self.first[i],
+    #[inline]
+    fn get(&self, i: usize) -> Option<Range<usize>> {
+        if i >= self.len as usize {
+            return None;
+        }
+        let (from, len) = match i.checked_sub(IN_PLACE) {
+            None => self.first[i],
+            Some(i) => *self.rest.as_ref()?.get(i)?,
         };
-        from as usize..from as usize + len as usize
+        Some(from as usize..from as usize + len as usize)
     }
 }
 
@@ -169,6 +172,7 @@ impl Args {
     }
 
     /// How many bytes the arguments take together.
+    #[inline]
     pub fn bytes_len(&self) -> usize {
         let sum = |places: &[(u32, u32)]| places.iter().map(|(_, len)| *len as usize).sum();
         let first: usize = sum(&self.places.first);
@@ -176,16 +180,19 @@ impl Args {
     }
 
     /// Argument `i`, 0 being the name. Panics if there is none.
+    #[inline]
     pub fn get(&self, i: usize) -> &[u8] {
-        &self.shared[self.places.get(i)]
+        self.try_get(i).expect("no such argument")
     }
 
     /// Argument `i`, if there is one.
+    #[inline]
     pub fn try_get(&self, i: usize) -> Option<&[u8]> {
-        (i < self.len()).then(|| self.get(i))
+        Some(&self.shared[self.places.get(i)?])
     }
 
     /// The command's name as it was sent; empty if there is none.
+    #[inline]
     pub fn name(&self) -> &[u8] {
         self.try_get(0).unwrap_or_default()
     }
@@ -260,12 +267,16 @@ impl Wire for Args {
         }
         // Places count from the start of what is shared: the whole input, or a copy of the command.
         let (whole, start) = (from.whole(), from.clone());
-        let before = whole.map_or(0, |whole| whole.len() - start.remaining());
-        let fit = |n: usize| u32::try_from(n).map_err(|_| WireError::Invalid("command of 4 GiB"));
-        let places = Places::of(fit(count)?, || {
-            let len = from.bytes()?.len();
-            Ok((fit(before + start.remaining() - from.remaining() - len)?, fit(len)?))
+        let end = whole.map_or(start.remaining(), |whole| whole.len());
+        let too_long = WireError::Invalid("command of 4 GiB");
+        // A reader of its own stays in registers. Whether the places fit is seen at the last.
+        let mut rest = from.clone();
+        let places = Places::of(u32::try_from(count).or(Err(too_long))?, || {
+            let len = rest.bytes()?.len();
+            Ok::<_, WireError>(((end - rest.remaining() - len) as u32, len as u32))
         })?;
+        u32::try_from(end - rest.remaining()).or(Err(too_long))?;
+        *from = rest;
         let shared = whole.map_or_else(|| Bytes::from(start.until(from)), Bytes::clone);
         Ok(Args { shared, places })
     }

@@ -22,13 +22,23 @@ fn decimal(value: u64, out: &mut Vec<u8>) {
 }
 
 /// `<kind><count>\r\n`
+#[inline]
 pub(super) fn header(kind: u8, count: usize, out: &mut Vec<u8>) {
-    out.push(kind);
-    decimal(count as u64, out);
-    out.extend_from_slice(b"\r\n");
+    let digit = |worth: usize| b'0' + (count / worth % 10) as u8;
+    match count {
+        0..10 => out.extend_from_slice(&[kind, digit(1), b'\r', b'\n']),
+        10..100 => out.extend_from_slice(&[kind, digit(10), digit(1), b'\r', b'\n']),
+        100..1000 => out.extend_from_slice(&[kind, digit(100), digit(10), digit(1), b'\r', b'\n']),
+        _ => {
+            out.push(kind);
+            decimal(count as u64, out);
+            out.extend_from_slice(b"\r\n");
+        }
+    }
 }
 
 /// `$<length>\r\n<bytes>\r\n`
+#[inline]
 pub(super) fn bulk(bytes: &[u8], out: &mut Vec<u8>) {
     out.reserve(bytes.len() + 16);
     header(b'$', bytes.len(), out);
@@ -73,6 +83,7 @@ impl Reply {
     pub fn encode(&self, version: Version, out: &mut Vec<u8>) {
         let three = version == Version::Resp3;
         match self {
+            Reply::Simple(text) if text == "OK" => out.extend_from_slice(b"+OK\r\n"),
             Reply::Simple(text) => line(b'+', text, out),
             Reply::Error(text) => line(b'-', text, out),
             Reply::Int(value) => int(*value, out),

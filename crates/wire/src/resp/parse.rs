@@ -328,12 +328,16 @@ impl Parser {
 }
 
 /// The number from 1 to 99,999 in the line that `mark` begins at `at`, and where the next line begins.
+#[inline]
 fn usual(input: &[u8], at: usize, mark: u8) -> Option<(usize, usize)> {
-    let mut number = 0;
-    for (digits, byte) in input.get(at..)?.strip_prefix(&[mark])?.iter().take(6).enumerate() {
-        match (byte, number) {
-            (b'\r', 1..) => return Some((number, at + digits + 3)),
-            (b'1'..=b'9', _) | (b'0', 1..) => number = number * 10 + usize::from(byte - b'0'),
+    let [first @ b'1'..=b'9', rest @ ..] = input.get(at..)?.strip_prefix(&[mark])? else {
+        return None;
+    };
+    let mut number = usize::from(first - b'0');
+    for (more, byte) in rest.iter().enumerate() {
+        match byte {
+            b'\r' => return Some((number, at + more + 4)),
+            b'0'..=b'9' if number < 10_000 => number = number * 10 + usize::from(byte - b'0'),
             _ => return None,
         }
     }

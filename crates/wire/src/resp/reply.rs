@@ -8,6 +8,7 @@ use stdx::Bytes;
 
 /// An answer, in RESP3's terms; the encoder lowers it for RESP2 clients.
 #[derive(Clone, Debug, PartialEq)]
+#[repr(u64)] // With a byte for its kind, each move of one is in odd pieces, and waits for the one before.
 pub enum Reply {
     /// `+OK`, without line breaks.
     Simple(Cow<'static, str>),
@@ -47,16 +48,19 @@ impl Reply {
     #[inline]
     pub fn weight(&self) -> usize {
         const FIXED: usize = 8;
+        // Apart, since what calls itself is never inlined.
+        #[inline(never)]
+        fn all<'a>(replies: impl Iterator<Item = &'a Reply>) -> usize {
+            replies.map(Reply::weight).sum()
+        }
         FIXED
             + match self {
                 Reply::Bulk(bytes) => bytes.len(),
                 Reply::Simple(text) => text.len(),
                 Reply::Error(text) => text.len(),
-                Reply::Array(replies) | Reply::Set(replies) => {
-                    replies.iter().map(Reply::weight).sum()
-                }
+                Reply::Array(replies) | Reply::Set(replies) => all(replies.iter()),
                 Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::Named(pairs) => {
-                    pairs.iter().map(|(k, v)| k.weight() + v.weight()).sum()
+                    all(pairs.iter().flat_map(|(key, value)| [key, value]))
                 }
                 Reply::Verbatim(text) | Reply::Double(text) => text.len(),
                 Reply::Int(_) | Reply::Null | Reply::NullArray | Reply::Bool(_) => 0,

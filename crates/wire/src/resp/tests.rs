@@ -273,6 +273,14 @@ fn both(reply: &Reply) -> (String, String) {
 }
 
 #[test]
+fn lengths_of_any_width_are_decimal() {
+    for len in 0..1_100 {
+        let text = "x".repeat(len);
+        assert_eq!(both(&Reply::bulk(&text)).0, format!("${len} {text} "));
+    }
+}
+
+#[test]
 fn resp2_is_lowered() {
     let cases = [
         (Reply::ok(), "+OK ", "+OK "),
