@@ -16,7 +16,10 @@ use wire::{Wire, WireError};
 
 mod check;
 mod edit;
+mod flushed;
 mod rehearsal;
+
+pub use flushed::Flushed;
 
 /// Redis' `proto-max-bulk-len`.
 const DEFAULT_MAX_VALUE: usize = 512 << 20;
@@ -59,6 +62,8 @@ pub struct Db {
     pub(crate) view: View,
     /// What was removed and is being freed.
     remains: Remains,
+    /// The indexes as they were when all keys were removed, until somebody takes them.
+    flushed: Option<Box<Flushed>>,
     /// Prefixes whose keys live elsewhere, as far as this group was told.
     foreign: BTreeSet<String>,
     /// A value that is being loaded: part by part, until it is whole.
@@ -110,6 +115,7 @@ impl Db {
             max_value,
             view: View::default(),
             remains: Remains::default(),
+            flushed: None,
             foreign: BTreeSet::new(),
             arriving: None,
             cleared_by: None,
@@ -348,7 +354,10 @@ impl Db {
         } else if self.is_ordered(key) {
             self.ordered.insert(Bytes::from(key));
         }
-        self.index(key, old.as_ref().and_then(|old| old.entry.expiry), expiry);
+        let before = old.as_ref().and_then(|old| old.entry.expiry);
+        if before != expiry {
+            self.index(key, before, expiry);
+        }
         if let Some(old) = old {
             self.remains.take(old.entry.value);
         }
@@ -356,9 +365,6 @@ impl Db {
 
     /// The expiry of `key` has changed.
     fn index(&mut self, key: &[u8], before: Option<u64>, after: Option<u64>) {
-        if before == after {
-            return;
-        }
         self.expiries.extend(after.map(|at| (at, Bytes::from(key))));
         if let Some(at) = before {
             let was_indexed = self.expiries.remove(&(at, Bytes::from(key)));
@@ -390,8 +396,7 @@ impl Db {
         self.table.clear();
         self.sum.clear();
         self.all_removed();
-        self.expiries.clear();
-        self.ordered.clear();
+        self.flush_indexes();
         self.arriving = None;
     }
 

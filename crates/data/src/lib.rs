@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `entry` | [`Entry`]: a value with its history, and its bytes |
 //! | `value/` | [`Value`]: strings, hashes, sets, sorted sets, lists, streams |
-//! | `db` | [`Db`]: entries and the index of expiries |
+//! | `db` | [`Db`]: entries and the index of expiries; [`Flushed`]: what is left of them after FLUSHDB |
 //! | `store` | where entries are: in memory, or on disk |
 //! | `needs` | what a command could look at, so that it can be loaded first; [`outline`] |
 //! | `events` | what happened to which key, for those who listen |
@@ -64,7 +64,7 @@ mod view;
 
 pub use changes::{Attempt, Changed, Left};
 pub use commands::{awaited, lost, may_wait, offers, only, patience, settled};
-pub use db::Db;
+pub use db::{Db, Flushed};
 pub use entry::Entry;
 pub use events::{Classes, Event, FLUSHED};
 pub use glob::glob;
@@ -156,6 +156,7 @@ pub fn read(db: &Db, cx: Context, args: &Args) -> Result<Reply, Unready> {
     }
 }
 
+#[inline]
 fn checked(args: &Args) -> Result<&'static Spec, Reply> {
     let spec = lookup(args.name()).ok_or_else(|| unknown(args))?;
     if arity_ok(spec, args) { Ok(spec) } else { Err(misused(spec, args)) }

@@ -5,8 +5,8 @@ use crate::sum::weigh;
 use crate::value::Value;
 use stdx::Bytes;
 use storage::{
-    Answer, Ask, CachedTable, Lookup, MemoryTable, MissingTable, Needs, Scanned, Table, Ticket,
-    Weigh,
+    Answer, Ask, CachedTable, Cleared, Lookup, MemoryTable, MissingTable, Needs, Scanned, Table,
+    Ticket, Weigh,
 };
 
 /// An entry as it is kept in memory.
@@ -116,6 +116,13 @@ impl Store {
         match self {
             Store::Memory(table) => table.clear(),
             Store::Disk(table) => table.clear(),
+        }
+    }
+
+    pub(crate) fn take_cleared(&mut self) -> Option<Cleared<Kept>> {
+        match self {
+            Store::Memory(table) => table.inner_mut().take_cleared(),
+            Store::Disk(_) => None,
         }
     }
 

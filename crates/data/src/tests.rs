@@ -2,6 +2,7 @@
 
 mod changes;
 mod disk;
+mod flushed;
 mod loglog;
 mod parts;
 mod replicas;

@@ -182,21 +182,32 @@ impl Remains {
 
     /// Nobody needs the value any more.
     pub(crate) fn take(&mut self, value: Value) {
-        let Value::Collection(collection) = value else { return };
+        if self.add(value) {
+            self.free();
+        }
+    }
+
+    /// Drops what is small; true if it has kept the value instead.
+    pub(crate) fn add(&mut self, value: Value) -> bool {
+        let Value::Collection(collection) = value else { return false };
         match *collection {
             Collection::Hash(Hash(dict::Dict::Large(tree))) => self.twos.add(tree),
             Collection::Set(Set { members: dict::Dict::Large(tree), .. }) => self.ones.add(tree),
             Collection::SortedSet(set) => set.into_trees().for_each(|tree| self.twos.add(tree)),
             Collection::List(list) => self.ones.add(list.into_tree()),
             Collection::Stream(stream) => self.twos.add(stream.into_tree()),
-            Collection::Hash(_) | Collection::Set(_) => return,
+            Collection::Hash(_) | Collection::Set(_) => return false,
         }
-        self.free();
+        true
     }
 
     /// Gives back some of the memory.
     pub(crate) fn free(&mut self) {
-        self.ones.free(Remains::STEP);
-        self.twos.free(Remains::STEP);
+        _ = (0..Remains::STEP).all(|_| self.free_one());
+    }
+
+    /// Frees a node; false if there is none.
+    pub(crate) fn free_one(&mut self) -> bool {
+        self.ones.free() || self.twos.free()
     }
 }

@@ -39,7 +39,7 @@ impl Node {
         }
         let ((in_memory, in_all), part) = (self.patience(id), self.rewritten_after(id));
         let group = self.groups.get_mut(&id).expect("just seen");
-        group.drop_overtaken();
+        self.sweep.unstage(group.take_overtaken());
         let excused = if self.config.planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
         let log = group.raft.log_bytes().saturating_sub(excused) as u64;
         let state = group.state_in_memory(limit);
@@ -121,7 +121,7 @@ impl Node {
     /// Whether a group's state is sound, and no snapshot of it or for it is under way.
     fn is_unoccupied(&mut self, id: GroupId) -> bool {
         let group = self.groups.get_mut(&id).expect("just seen");
-        group.drop_overtaken();
+        self.sweep.unstage(group.take_overtaken());
         group.view.is_none()
             && !group.is_quarantined()
             && group.staging.is_none()

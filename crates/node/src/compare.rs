@@ -83,6 +83,7 @@ impl Node {
 
     fn check_sum(&mut self, id: GroupId, out: &mut Effects<Node>) {
         let Some(group) = self.groups.get_mut(&id) else { return };
+        self.sweep.collect(&mut group.machine); // If a view has shown it until now.
         let Some(keys) = group.machine.keys_mut() else { return };
         if keys.db.check_sum(SLICE) == Some(false) {
             let keyspace = group.info.keyspace.name.clone();
@@ -285,7 +286,8 @@ impl Node {
             return;
         };
         let rebuild = group.compared.rebuild.take().expect("just seen");
-        group.machine = rebuild.machine.expect("just seen");
+        let rebuilt = rebuild.machine.expect("just seen");
+        self.sweep.discard(core::mem::replace(&mut group.machine, rebuilt));
         group.applied_term = term;
         let later = |entry: &&raft::Entry| entry.index > index && entry.index <= commit;
         group.queue = Queue::from(group.raft.entries().filter(later).cloned().collect::<Vec<_>>());

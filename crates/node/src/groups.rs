@@ -121,7 +121,8 @@ impl Node {
                     }
                 }
                 raft::Output::Discard { .. } => {
-                    self.groups.get_mut(&id).expect("its core just spoke").staging = None;
+                    let group = self.groups.get_mut(&id).expect("its core just spoke");
+                    self.sweep.unstage(group.staging.take());
                 }
                 raft::Output::Leader { term, leader, leading } => {
                     self.leader_changed(now, id, (term, leader, leading), out);
@@ -144,7 +145,7 @@ impl Node {
         if leading || leader.is_none() {
             // Its sender's transfer ended with its leadership. Not when a leader is found: its first message
             // may be a whole snapshot, which is staged by now and installed next.
-            group.staging = None;
+            self.sweep.unstage(group.staging.take());
         }
         if leading {
             self.census.unsettled.insert(id);

@@ -35,6 +35,7 @@
 //! | `spool` | entries on disk, for followers that are far behind a table that is there too |
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
 //! | `witness` | a replica with a vote and a log, and no keys |
+//! | `sweep` | what was flushed, dropped or replaced is freed some at a time |
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |
@@ -102,6 +103,7 @@ mod spool;
 mod staging;
 mod state;
 mod step;
+mod sweep;
 mod tables;
 #[cfg(test)]
 mod tests;

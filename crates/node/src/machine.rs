@@ -134,6 +134,14 @@ impl Machine {
         }
     }
 
+    /// Its keys, if it has any.
+    pub(crate) fn into_db(self) -> Option<Db> {
+        match self.state {
+            State::Keyspace(keys) => Some(keys.db),
+            State::Catalog(_) => None,
+        }
+    }
+
     /// The catalog, if this is its group.
     pub fn as_catalog(&self) -> Option<&Catalog> {
         match &self.state {

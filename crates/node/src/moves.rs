@@ -130,10 +130,11 @@ impl Node {
             self.tend_no_more(id, out);
         }
         let group = self.groups.remove(&id);
-        if let Some(group) = &group {
-            self.census.remove(id, group);
-        }
-        let (held, reads) = group.map_or((None, Numbered::default()), |g| (Some(g.info), g.reads));
+        let (held, reads) = group.map_or((None, Numbered::default()), |group| {
+            self.census.remove(id, &group);
+            self.sweep.discard(group.machine);
+            (Some(group.info), group.reads)
+        });
         let info = held.or(lost).expect("only what is here is deleted");
         if !self.config.planted.is(Mutant::ForgetTombstone) {
             self.moves.gone.insert(id, info.replica);

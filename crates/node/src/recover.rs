@@ -93,6 +93,7 @@ pub(crate) fn rebuild(
         leaders: Default::default(),
         leisure: Default::default(),
         throttle: Default::default(),
+        sweep: Default::default(),
         timers: Default::default(),
         rng,
         said: Default::default(),

@@ -83,10 +83,10 @@ impl Loading {
 }
 
 impl Group {
-    /// The log has brought what the snapshot would have.
-    pub(crate) fn drop_overtaken(&mut self) {
+    /// The log has brought what the snapshot would have: what has come of it.
+    pub(crate) fn take_overtaken(&mut self) -> Option<Box<Staging>> {
         let committed = self.raft.commit_index();
-        self.staging.take_if(|staging| staging.loading.index <= committed);
+        self.staging.take_if(|staging| staging.loading.index <= committed)
     }
 }
 
@@ -109,7 +109,7 @@ impl Node {
         }
         let loaded = if seq == 0 {
             let begun = Staging::begin((id, mark.index), (at, &bytes), db, planted);
-            begun.map(|staging| group.staging = Some(Box::new(staging)))
+            begun.map(|staging| self.sweep.unstage(group.staging.replace(Box::new(staging))))
         } else {
             match &mut group.staging {
                 Some(staging) if staging.loading.index == mark.index => staging.add(&bytes),
@@ -117,8 +117,8 @@ impl Node {
             }
         };
         if loaded.is_err() {
-            group.staging = None; // Never installed: the core's transfer starves and starts over.
-            return;
+            // Never installed: the core's transfer starves and starts over.
+            return self.sweep.unstage(group.staging.take());
         }
         self.logged += bytes.len() as u64;
         let staging = group.staging.as_ref().expect("staged or added to");
@@ -140,7 +140,7 @@ impl Node {
         );
         assert!(mark.index >= group.machine.applied(), "a snapshot took the state back");
         group.view = None; // A view of the state that is gone.
-        group.machine = staging.loading.machine;
+        self.sweep.discard(core::mem::replace(&mut group.machine, staging.loading.machine));
         group.applied_term = mark.term;
         group.compared = Default::default(); // The leader's state, whatever the one before was.
         group.queue.clear();

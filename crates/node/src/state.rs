@@ -62,6 +62,7 @@ pub struct Node {
     pub(crate) clocks: crate::clocks::Clocks,
     pub(crate) rates: crate::rates::Rates,
     pub(crate) throttle: Throttle,
+    pub(crate) sweep: crate::sweep::Sweep,
     pub(crate) timers: Timers<Timer>,
     pub(crate) rng: Prng,
     /// What the cores have said and nobody has handled yet; empty between steps.
@@ -128,6 +129,8 @@ pub(crate) enum Timer {
     Transfer,
     /// Nobody reads on in the view of a backup.
     Backup(GroupId),
+    /// More of what nobody needs is freed.
+    Sweep,
 }
 
 impl Node {

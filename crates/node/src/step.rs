@@ -92,6 +92,7 @@ impl Node {
         self.shed(out);
         self.leave(now, out);
         self.tend(now, out);
+        self.sweep(now);
         if self.stopped {
             self.fall_silent();
         }
@@ -241,6 +242,7 @@ impl Node {
                 Timer::Gossip => self.gossip(now, Input::Deadline, out),
                 Timer::Leaders => self.place_leaders(now, out),
                 Timer::Transfer => self.go_on_sending(now, out),
+                Timer::Sweep => self.sweep(now),
                 Timer::Backup(group) => self.drop_view(group, None),
             }
             self.settle(now, out);

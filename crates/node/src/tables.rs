@@ -219,6 +219,7 @@ impl Node {
     pub(crate) fn weigh(&mut self, id: GroupId) {
         let group = self.groups.get_mut(&id).expect("only groups that are here are weighed");
         self.census.weigh(id, group);
+        self.sweep.collect(&mut group.machine);
         let log = if group.info.is_witness() { group.raft.bytes_in_memory() as u64 } else { 0 };
         let before = core::mem::replace(&mut group.weight, group.machine.in_memory() + log);
         self.used = self.used - before + group.weight;

@@ -55,6 +55,7 @@ mod seals;
 mod slices;
 mod slow;
 mod steps;
+mod sweep;
 mod tokens;
 mod tracking;
 mod transfers;

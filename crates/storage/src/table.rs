@@ -14,7 +14,7 @@ mod shared;
 pub use ask::{Answer, Ask, Needs, Stretch, TableId, Window};
 pub use cached::{CachedTable, Scanned};
 pub use engine::{Engine, EngineConfig, EngineError};
-pub use memory::MemoryTable;
+pub use memory::{Cleared, MemoryTable};
 pub use missing::MissingTable;
 pub use prefetch::{prefetch, prefetch_shared};
 

@@ -303,15 +303,14 @@ impl<const W: usize> Scrap<W> {
         self.0.push(tree.root.node);
     }
 
-    /// Frees up to `most` nodes.
-    pub(crate) fn free(&mut self, most: usize) {
-        for _ in 0..most {
-            let Some(node) = self.0.pop() else { return };
-            // What a snapshot still shares, it frees.
-            if let Ok(Node::Inner(children)) = Rc::try_unwrap(node) {
-                self.0.extend(children.into_iter().map(|child| child.node));
-            }
+    /// Frees a node; false if there is none.
+    pub(crate) fn free(&mut self) -> bool {
+        let Some(node) = self.0.pop() else { return false };
+        // What a snapshot still shares, it frees.
+        if let Ok(Node::Inner(children)) = Rc::try_unwrap(node) {
+            self.0.extend(children.into_iter().map(|child| child.node));
         }
+        true
     }
 }
 

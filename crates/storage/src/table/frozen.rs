@@ -14,7 +14,7 @@ pub(super) struct Frozen<E> {
     /// By hash: what a key held when the view began, for keys written since and not yet visited.
     images: BTreeMap<u64, Vec<(Key, Option<E>)>>,
     /// The table as it was when it was cleared; from then on writes do not concern the view.
-    kept: Option<Map<E>>,
+    pub(super) kept: Option<Map<E>>,
 }
 
 impl<E: Clone + Weigh> Frozen<E> {
@@ -36,10 +36,10 @@ impl<E: Clone + Weigh> Frozen<E> {
         }
     }
 
-    /// The table was cleared: this is what it held.
-    pub(super) fn keep(&mut self, map: Map<E>) {
+    /// The table was cleared: takes what it held, if the view needs that.
+    pub(super) fn keep(&mut self, map: &mut Option<Map<E>>) {
         if self.next.is_some() && self.kept.is_none() {
-            self.kept = Some(map);
+            self.kept = map.take();
         }
     }
 
@@ -56,7 +56,6 @@ impl<E: Clone + Weigh> Frozen<E> {
             let image = self.images.first_key_value().map(|(hash, _)| *hash);
             let Some(hash) = map.first_from(from).into_iter().chain(image).min() else {
                 self.next = None;
-                self.kept = None;
                 break;
             };
             assert!(hash >= from, "an image of what was visited already");

@@ -22,6 +22,31 @@ pub struct MemoryTable<E> {
     map: Map<E>,
     bytes: u64,
     frozen: Option<Frozen<E>>,
+    /// What it held when it was cleared last, once no view needs that.
+    cleared: Option<Cleared<E>>,
+}
+
+/// The entries that a table has lost at once, to be freed one by one: to drop millions takes seconds.
+#[derive(Clone, Debug)]
+pub struct Cleared<E> {
+    shards: Vec<Shard<E>>,
+    /// How many they were.
+    len: usize,
+}
+
+impl<E> Iterator for Cleared<E> {
+    type Item = E;
+
+    fn next(&mut self) -> Option<E> {
+        loop {
+            let buckets = &mut self.shards.last_mut()?.buckets;
+            match buckets.last_mut().map(|bucket| bucket.slots.pop()) {
+                Some(Some(slot)) => return Some(slot.entry),
+                Some(None) => _ = buckets.pop(),
+                None => _ = self.shards.pop(),
+            }
+        }
+    }
 }
 
 /// A key, its hash and what stands under it.
@@ -73,11 +98,15 @@ impl<E> Bucket<E> {
         equal.trailing_zeros() as usize / 8
     }
 
+    #[inline]
     fn position(&self, hash: u64, key: &[u8]) -> Option<usize> {
         let first = self.first(hash);
-        if self.slots.get(first).is_some_and(|slot| slot.is(hash, key)) {
-            return Some(first);
-        }
+        let is_first = self.slots.get(first)?.is(hash, key);
+        if is_first { Some(first) } else { self.behind(first, hash, key) }
+    }
+
+    #[inline(never)]
+    fn behind(&self, first: usize, hash: u64, key: &[u8]) -> Option<usize> {
         let mut rest = self.slots.iter().enumerate().skip(first + 1);
         rest.find(|(_, slot)| slot.is(hash, key)).map(|(at, _)| at)
     }
@@ -121,6 +150,7 @@ impl<E> Shard<E> {
         }
         let bits = self.buckets.len().trailing_zeros();
         let half = 1u64 << (u64::BITS - self.bits - bits - 1);
+        self.buckets.iter().for_each(|bucket| prefetch(&bucket.slots[..]));
         let mut doubled = Vec::with_capacity(self.buckets.len() * 2);
         for Bucket { mut slots, .. } in self.buckets.drain(..) {
             let upper = slots.split_off(slots.partition_point(|slot| slot.hash & half == 0));
@@ -295,7 +325,7 @@ impl<E: Weigh> Map<E> {
 
 impl<E> Default for MemoryTable<E> {
     fn default() -> MemoryTable<E> {
-        MemoryTable { map: Map::default(), bytes: 0, frozen: None }
+        MemoryTable { map: Map::default(), bytes: 0, frozen: None, cleared: None }
     }
 }
 
@@ -328,6 +358,18 @@ impl<E: Clone + Weigh> MemoryTable<E> {
             assert_eq!(noted, shard.len > 0, "shard {number} is noted wrong");
         }
         assert_eq!(bytes, self.bytes, "bytes were counted wrong");
+    }
+
+    /// What [`Table::clear`] has left to be freed. Of two clearings since the last call, the smaller is freed already.
+    pub fn take_cleared(&mut self) -> Option<Cleared<E>> {
+        self.cleared.take()
+    }
+
+    fn give_up(&mut self, map: Option<Map<E>>) {
+        let waiting = self.cleared.as_ref().map_or(0, |cleared| cleared.len);
+        if let Some(Map { shards, len, .. }) = map.filter(|map| map.len > waiting) {
+            self.cleared = Some(Cleared { shards, len });
+        }
     }
 
     fn before_write(&mut self, hash: u64, key: &[u8]) {
@@ -400,10 +442,11 @@ impl<E: Clone + Weigh> Table for MemoryTable<E> {
     }
 
     fn clear(&mut self) {
-        let map = core::mem::take(&mut self.map);
+        let mut map = Some(core::mem::take(&mut self.map));
         if let Some(frozen) = &mut self.frozen {
-            frozen.keep(map);
+            frozen.keep(&mut map);
         }
+        self.give_up(map);
         self.bytes = 0;
     }
 
@@ -433,6 +476,7 @@ impl<E: Clone + Weigh> Table for MemoryTable<E> {
     }
 
     fn thaw(&mut self) {
-        self.frozen = None;
+        let kept = self.frozen.take().and_then(|frozen| frozen.kept);
+        self.give_up(kept);
     }
 }

@@ -44,11 +44,17 @@ impl<T: Table> MissingTable<T> {
         &self.inner
     }
 
+    /// The same, to change.
+    pub fn inner_mut(&mut self) -> &mut T {
+        &mut self.inner
+    }
+
     /// Whether any key can miss.
     pub fn misses(&self) -> bool {
         self.part > 0
     }
 
+    #[cold]
     fn is_cold(&self, hash: u64) -> bool {
         self.part > 0
             && !self.resident.contains(&hash)
@@ -70,6 +76,7 @@ impl<T: Table> MissingTable<T> {
 impl<T: Table> Table for MissingTable<T> {
     type Entry = T::Entry;
 
+    #[inline]
     fn get(&self, key: &[u8]) -> Lookup<&T::Entry> {
         if self.part == 0 {
             return self.inner.get(key);

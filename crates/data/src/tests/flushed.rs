@@ -1,0 +1,67 @@
+//! What FLUSHDB removes is not freed by it: somebody takes it, and frees it piece by piece.
+
+use super::{args, at};
+use crate::{Db, Flushed, execute};
+
+const KEYS: usize = 2_000;
+
+fn run(db: &mut Db, line: &str) {
+    assert!(!execute(db, at(1, 1), &args(line)).is_error(), "{line}");
+}
+
+fn filled(options: &str) -> Db {
+    let mut db = Db::default();
+    (0..KEYS).for_each(|i| run(&mut db, &format!("SET k{i} v{options}")));
+    db
+}
+
+fn pieces(all: impl IntoIterator<Item = Flushed>) -> usize {
+    all.into_iter().map(|mut it| (0..).take_while(|_| it.free_one()).count()).sum()
+}
+
+#[test]
+fn each_key_and_each_expiry_is_a_piece() {
+    for (options, each) in [("", 1), (" EX 100", 2)] {
+        let mut db = filled(options);
+        run(&mut db, "FLUSHDB");
+        db.check_all();
+        assert_eq!(pieces(db.take_flushed()), each * KEYS);
+        assert!(db.take_flushed().is_none() && db.is_empty());
+    }
+}
+
+#[test]
+fn a_large_collection_is_many() {
+    let mut db = Db::default();
+    (0..20_000).for_each(|i| run(&mut db, &format!("SADD s m{i}")));
+    run(&mut db, "FLUSHDB");
+    assert!(pieces(db.take_flushed()) > 100);
+}
+
+#[test]
+fn a_second_flush_does_not_free_the_first() {
+    let mut db = filled(" EX 100");
+    ["FLUSHDB", "SET k v EX 100", "FLUSHDB"].iter().for_each(|line| run(&mut db, line));
+    assert_eq!(pieces(db.take_flushed()), 2 * KEYS);
+}
+
+#[test]
+fn what_a_view_shows_follows_when_it_is_thawed() {
+    let mut db = filled("");
+    db.freeze();
+    run(&mut db, "FLUSHDB");
+    assert_eq!(pieces(db.take_flushed()), 0);
+    let chunks = core::iter::from_fn(|| db.chunk(1 << 10).ready());
+    assert_eq!(chunks.map(|chunk| crate::entries(&chunk).unwrap().count()).sum::<usize>(), KEYS);
+    db.thaw();
+    assert_eq!(pieces(db.take_flushed()), KEYS);
+}
+
+#[test]
+fn a_state_that_is_dissolved_gives_up_all_it_holds() {
+    let mut db = filled(" EX 100");
+    db.freeze();
+    run(&mut db, "FLUSHDB");
+    run(&mut db, "SET later v");
+    assert_eq!(pieces(db.dissolve()), 2 * KEYS + 1);
+}

@@ -1,0 +1,60 @@
+//! Freeing what was flushed, dropped or replaced, some at a time: in one step a few million keys would keep the node
+//! from its heartbeats for longer than its followers wait.
+//!
+//! What waits here does not count as used memory. It goes several times faster than a node takes writes.
+
+use crate::machine::Machine;
+use crate::staging::Staging;
+use crate::state::{Node, Timer};
+use alloc::collections::VecDeque;
+use data::{Db, Flushed};
+use stdx::{Duration, Now};
+
+/// So many pieces are freed at a time for each state that waits: about a millisecond.
+pub(crate) const PIECES: usize = 4096;
+/// But for no more states than so many.
+const MOST: usize = 8;
+/// Between two times.
+const PAUSE: Duration = Duration::from_micros(500);
+
+/// What is to be freed, oldest first.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sweep(VecDeque<Flushed>);
+
+impl Sweep {
+    /// Takes what FLUSHDB has left in a state.
+    pub(crate) fn collect(&mut self, machine: &mut Machine) {
+        self.0.extend(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
+    }
+
+    /// Takes a state that nobody needs.
+    pub(crate) fn discard(&mut self, machine: Machine) {
+        self.0.extend(machine.into_db().into_iter().flat_map(Db::dissolve));
+    }
+
+    /// Takes what has come of a snapshot that is not installed.
+    pub(crate) fn unstage(&mut self, staging: Option<Box<Staging>>) {
+        staging.into_iter().for_each(|staging| self.discard(staging.loading.machine));
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Node {
+    /// Frees some, unless it has just done so.
+    pub(crate) fn sweep(&mut self, now: Now) {
+        if self.sweep.is_done() || self.timers.get(Timer::Sweep).is_some() {
+            return;
+        }
+        let waiting = &mut self.sweep.0;
+        for _ in 0..PIECES * waiting.len().min(MOST) {
+            let Some(oldest) = waiting.front_mut() else { break };
+            if !oldest.free_one() {
+                waiting.pop_front();
+            }
+        }
+        self.timers.set(Timer::Sweep, (!waiting.is_empty()).then_some(now.mono + PAUSE));
+    }
+}

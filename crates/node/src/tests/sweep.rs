@@ -1,0 +1,74 @@
+//! Many keys that go at once are freed over several turns, also if nothing else happens.
+
+use super::{Trio, config};
+use crate::sweep::PIECES;
+use crate::{Config, ConnId};
+use stdx::NodeId;
+
+const TURNS: usize = 5;
+
+fn roomy(node: u64) -> Config {
+    Config { chunk_bytes: 256 << 10, snapshot_bytes: 256 << 10, misses: (0, 1), ..config(node) }
+}
+
+impl Trio {
+    /// Sets as many keys as take [`TURNS`] turns to free.
+    fn fill(&mut self, n: usize, prefix: &str) {
+        for turn in 0..TURNS {
+            let pairs = (0..PIECES).flat_map(|i| [format!("{prefix}{turn}.{i}"), "v".into()]);
+            let mset = ["MSET".to_string()].into_iter().chain(pairs).collect();
+            assert_eq!(self.run_all(n, ConnId(1), vec![mset]), "+OK");
+        }
+        self.turns(200);
+    }
+
+    /// After how many of the next turns each node has something left to free. At the end none has.
+    fn sweeps(&mut self, turns: usize) -> [usize; 3] {
+        let left = |trio: &Trio, n: usize| usize::from(!trio.nodes[n].0.core().sweep.is_done());
+        let mut counts = [0; 3];
+        for _ in 0..turns {
+            self.turn();
+            (0..3).for_each(|n| counts[n] += left(self, n));
+        }
+        assert!((0..3).all(|n| left(self, n) == 0), "not freed after {counts:?} turns");
+        counts
+    }
+}
+
+/// One more finds that nothing is left.
+fn takes_its_time(count: &usize) -> bool {
+    (TURNS..=TURNS + 1).contains(count)
+}
+
+#[test]
+fn what_was_flushed() {
+    let mut trio = Trio::with(1 << 20, roomy);
+    trio.fill(0, "k");
+    trio.commands(0, 1, &["FLUSHDB"]);
+    let counts = trio.sweeps(300);
+    assert!(counts.iter().all(takes_its_time), "{counts:?}");
+    assert_eq!(trio.run(0, 1, &["DBSIZE"]), ":0");
+}
+
+#[test]
+fn a_keyspace_that_was_dropped() {
+    let mut trio = Trio::with(1 << 20, roomy);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE orders"]), "+OK");
+    trio.fill(0, "orders:");
+    trio.commands(0, 1, &["KEYSPACE DROP orders"]);
+    let counts = trio.sweeps(2_000);
+    assert!(counts.iter().all(takes_its_time), "{counts:?}");
+}
+
+#[test]
+fn a_state_that_a_snapshot_has_replaced() {
+    let mut trio = Trio::with(1 << 20, roomy);
+    trio.fill(0, "k");
+    let leader = trio.led_by().expect("one leads");
+    let away = (leader + 1) % 3;
+    trio.cut = Some(NodeId(away as u64 + 1));
+    (0..12).for_each(|_| trio.fill(leader, "k"));
+    trio.cut = None;
+    let counts = trio.sweeps(3_000);
+    assert!(trio.received(away) && takes_its_time(&counts[away]), "{counts:?}");
+}
