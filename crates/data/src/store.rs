@@ -5,8 +5,8 @@ use crate::sum::weigh;
 use crate::value::Value;
 use stdx::Bytes;
 use storage::{
-    Answer, Ask, CachedTable, Cleared, Lookup, MemoryTable, MissingTable, Needs, Scanned, Table,
-    Ticket, Weigh,
+    Answer, Ask, CachedTable, Cleared, Forgotten, Lookup, MemoryTable, MissingTable, Needs,
+    Scanned, Table, Ticket, Weigh,
 };
 
 /// An entry as it is kept in memory.
@@ -37,6 +37,24 @@ pub(crate) enum Store {
     Memory(Box<MissingTable<MemoryTable<Kept>>>),
     /// What is not in memory is loaded before a command is executed.
     Disk(Box<CachedTable<Entry>>),
+}
+
+/// What a table had in memory when it was cleared. Each step frees a piece, and gives the entry if it was one.
+#[derive(Clone, Debug)]
+pub(crate) enum Lost {
+    Memory(Cleared<Kept>),
+    Disk(Forgotten<Entry>),
+}
+
+impl Iterator for Lost {
+    type Item = Option<Entry>;
+
+    fn next(&mut self) -> Option<Option<Entry>> {
+        match self {
+            Lost::Memory(entries) => entries.next().map(|kept| Some(kept.entry)),
+            Lost::Disk(cache) => cache.next(),
+        }
+    }
 }
 
 impl Store {
@@ -119,10 +137,10 @@ impl Store {
         }
     }
 
-    pub(crate) fn take_cleared(&mut self) -> Option<Cleared<Kept>> {
+    pub(crate) fn take_cleared(&mut self) -> Option<Lost> {
         match self {
-            Store::Memory(table) => table.inner_mut().take_cleared(),
-            Store::Disk(_) => None,
+            Store::Memory(table) => table.inner_mut().take_cleared().map(Lost::Memory),
+            Store::Disk(table) => table.take_forgotten().map(Lost::Disk),
         }
     }
 

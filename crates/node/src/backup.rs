@@ -78,7 +78,7 @@ pub(crate) enum BackedUp {
     Never,
     /// The next one wants what was written since the last.
     Asked,
-    /// The state was copied since its last snapshot: all that was written meanwhile is wanted, however long that took.
+    /// The state was copied since its last snapshot: what was written meanwhile is wanted, as far as it fits.
     Copied,
 }
 

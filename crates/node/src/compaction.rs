@@ -5,12 +5,11 @@
 
 use crate::backup::BackedUp;
 use crate::message::GroupId;
-use crate::snapshot::View;
 use crate::state::Node;
 use protocol::{Effects, Input};
 use stdx::{Mutant, Now};
 
-/// A log may grow by so many times the state while a view is frozen for a follower.
+/// So many times the state may be kept in entries for whoever copies it: a follower, a backup, or this replica itself.
 const TOO_LONG: u64 = 4;
 
 /// A table on disk is written anew for a log of this part of it, and no less. More would not be worth it: a start
@@ -20,41 +19,28 @@ const REWRITE_PART: u64 = 4;
 /// Log of so many bytes stays in memory however small the state is.
 const HOLD: u64 = 16 << 20;
 
-/// How much log stays in memory beside a state of so many bytes: a follower that lacks more than a fair part of the
-/// state is served sooner by a snapshot.
-fn hold(state: u64, floor: u64) -> u64 {
-    const PART: u64 = 4;
-    (state / PART).max(floor.min(HOLD))
-}
+/// A follower that lacks more than this part of the state is served sooner by a snapshot.
+const HOLD_PART: u64 = 4;
 
 impl Node {
     /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node. What was
     /// logged while the last one was written does not count: else a large table on disk would be frozen for one after
     /// the other, and never for a follower or a backup.
     pub(crate) fn maybe_snapshot(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let floor = self.config.snapshot_bytes;
-        let limit = self.cache_limit();
         if !self.groups.contains_key(&id) {
             return;
         }
-        let ((in_memory, in_all), part) = (self.patience(id), self.rewritten_after(id));
+        let (least, room, part) = (self.least(id), self.log_room(id), self.rewritten_after(id));
+        let ((_, in_all), planted) = (self.patience(id), self.config.planted);
         let group = self.groups.get_mut(&id).expect("just seen");
         self.sweep.unstage(group.take_overtaken());
-        let excused = if self.config.planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
+        group.raft.set_hold(usize::try_from(room).unwrap_or(usize::MAX));
+        let excused = if planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
         let log = group.raft.log_bytes().saturating_sub(excused) as u64;
-        let state = group.state_in_memory(limit);
-        let least = floor.max(state);
-        let sends = group.view.as_deref().is_some_and(View::is_sent) && log > in_memory;
-        let held = match group.backed_up {
-            _ if group.is_being_rebuilt() => u64::MAX,
-            BackedUp::Never => hold(state, floor),
-            _ if sends => hold(state, floor),
-            _ if part > least => least + hold(state, floor),
-            _ => u64::MAX,
-        };
-        group.raft.set_hold(usize::try_from(held).unwrap_or(usize::MAX));
         let outweighs = log + group.redone > least.max(part);
-        if log > in_all + part {
+        // So much may have been there when the transfer began.
+        let before = if planted.is(Mutant::TransferPaysForLog) { 0 } else { part };
+        if log > before + in_all {
             self.give_up_sending(id, log, out);
         }
         self.note_applied(id, least, out);
@@ -63,11 +49,39 @@ impl Node {
             self.write_snapshot(id, out);
         }
         self.watch_pins(now);
-        if let Some(pinning) = self.pinning(floor)
+        if let Some(pinning) = self.pinning()
             && self.is_unoccupied(pinning)
         {
             self.move_on(now, pinning, out);
         }
+    }
+
+    /// What entries are measured by: the bytes of a group's state that may be in memory, or `snapshot-bytes`.
+    fn least(&self, id: GroupId) -> u64 {
+        self.config.snapshot_bytes.max(self.groups[&id].state_in_memory(self.cache_limit()))
+    }
+
+    /// How many bytes of a group's entries stay in memory.
+    fn log_room(&self, id: GroupId) -> u64 {
+        let group = &self.groups[&id];
+        let state = group.state_in_memory(self.cache_limit());
+        let for_followers = (state / HOLD_PART).max(self.config.snapshot_bytes.min(HOLD));
+        // Who copies a state goes on from there with the entries.
+        match if group.is_being_rebuilt() { BackedUp::Copied } else { group.backed_up } {
+            BackedUp::Never => for_followers,
+            BackedUp::Asked => self.least(id) + for_followers,
+            BackedUp::Copied if self.config.planted.is(Mutant::HoldWholeBackup) => u64::MAX,
+            BackedUp::Copied => TOO_LONG * self.least(id),
+        }
+    }
+
+    /// Whether a replica that is being rebuilt must take no more entries: it would lose those that follow the state it
+    /// fetches. The other half is for the last that it took.
+    pub(crate) fn has_enough_to_rebuild(&self, id: GroupId) -> bool {
+        let group = &self.groups[&id];
+        group.has_reached_what_it_fetches()
+            && group.raft.bytes_in_memory() as u64 > self.log_room(id) / 2
+            && !self.config.planted.is(Mutant::RebuildTakesAll)
     }
 
     /// How long the log of a table on disk may grow before a snapshot; nothing if all of it would be in memory: at a
@@ -82,11 +96,9 @@ impl Node {
 
     /// How many bytes of a group's entries may be kept for a follower: in memory, and with those in the spool.
     pub(crate) fn patience(&self, id: GroupId) -> (u64, u64) {
-        let group = &self.groups[&id];
-        let least = self.config.snapshot_bytes.max(group.state_in_memory(self.cache_limit()));
-        let spooled =
-            if self.config.planted.is(Mutant::NoSpool) { 0 } else { group.machine.bytes() };
-        (TOO_LONG * least, spooled.max(TOO_LONG * least))
+        let (in_memory, state) = (TOO_LONG * self.least(id), self.groups[&id].machine.bytes());
+        let spooled = if self.config.planted.is(Mutant::NoSpool) { 0 } else { state };
+        (in_memory, spooled.max(in_memory))
     }
 
     /// An idle group writes what it has once more, further on in the log: its state, and the entries after that, which
@@ -131,11 +143,11 @@ impl Node {
     /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all
     /// states anew then costs a quarter of what was logged at most. A small group does not wait for that beside large
     /// ones, but goes as if all were like it: together those cost another quarter at most.
-    fn pinning(&self, floor: u64) -> Option<GroupId> {
+    fn pinning(&self) -> Option<GroupId> {
         let (state, oldest, id) = self.census.oldest()?;
         let alike = self.groups[&id].counted.bytes.saturating_mul(self.census.len() as u64);
         let state =
             if self.config.planted.is(Mutant::SmallGroupPins) { state } else { state.min(alike) };
-        (self.logged - oldest > (2 * floor).max(4 * state)).then_some(id)
+        (self.logged - oldest > (2 * self.config.snapshot_bytes).max(4 * state)).then_some(id)
     }
 }

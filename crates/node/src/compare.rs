@@ -6,7 +6,8 @@
 //! A replica that differs from what a majority has is told so. It is in quarantine from then on: it answers no
 //! reads, proposes nothing, gives no snapshot or backup, and leads only to pass its log on; it still votes and
 //! acknowledges, since its log is not in doubt. It fetches the state from the leader as a backup does
-//! (`backup`), applies what its own log holds after that, and is a replica as any again. If no sum has a
+//! (`backup`), applies what its own log holds after that, and is a replica as any again. If more is written
+//! meanwhile than its memory may hold, it takes no more, and catches up afterwards. If no sum has a
 //! majority, nobody is believed: an event says so, and the operator decides. A witness has no sum, and does not count.
 //!
 //! Meanwhile a scan in slices, of some groups in each period, compares the sum with the entries themselves, so that a
@@ -24,7 +25,7 @@ use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
 use raft::Raft;
-use stdx::{Duration, NodeId, Now};
+use stdx::{Duration, Mutant, NodeId, Now};
 use wire::resp::Reply;
 
 /// How often replicas are compared.
@@ -51,9 +52,20 @@ pub(crate) struct Compared {
 #[derive(Clone, Debug)]
 struct Rebuild {
     backup: u64,
+    /// The chunk that was asked for last; 0 is the head.
     seq: u64,
     machine: Option<Machine>,
-    whole: bool,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// Waits for the leader.
+    Asked,
+    /// Has that chunk, and waits for its engine before it asks for the next.
+    Taken,
+    /// Has all, and waits until its own log reaches so far.
+    Whole,
 }
 
 impl Node {
@@ -216,7 +228,7 @@ impl Node {
             return;
         }
         group.compared.rebuild =
-            Some(Box::new(Rebuild { backup, seq: 0, machine: None, whole: false }));
+            Some(Box::new(Rebuild { backup, seq: 0, machine: None, stage: Stage::Asked }));
         self.rebuild_request(now, id, Export::Begin { backup }, out);
     }
 
@@ -237,6 +249,9 @@ impl Node {
         let (db, planted) = (self.empty_db(&info), self.config.planted);
         let Some(group) = self.groups.get_mut(&id) else { return };
         let Some(rebuild) = &mut group.compared.rebuild else { return };
+        if rebuild.stage != Stage::Asked {
+            return; // The answer to its last word, that the leader may drop its view.
+        }
         let piece = match outcome {
             Outcome::Done(replies) => replies.first().and_then(piece),
             _ => None,
@@ -255,24 +270,37 @@ impl Node {
                 self.rebuild_request(now, id, export, out);
             }
             // Refused, or unreadable: it begins anew after a period.
-            None => group.compared.rebuild = None,
+            None => self.sweep.discard(group.compared.give_up()),
             Some(false) => {
-                rebuild.seq += 1;
-                let export = Export::Chunk { backup, seq: rebuild.seq };
-                self.rebuild_request(now, id, export, out);
+                rebuild.stage = Stage::Taken;
+                self.fetch_next(now, id, out);
             }
             Some(true) => {
-                rebuild.whole = true;
+                rebuild.stage = Stage::Whole;
                 self.rebuild_request(now, id, Export::End { backup }, out);
                 self.rebuilt(now, id, out);
             }
         }
     }
 
+    /// Asks for the next chunk, if one is due and the engine has room for it.
+    pub(crate) fn fetch_next(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let (limit, planted) = (self.cache_limit(), self.config.planted);
+        let Some(group) = self.groups.get_mut(&id) else { return };
+        let Some(rebuild) = &mut group.compared.rebuild else { return };
+        let is_behind = rebuild.machine.as_ref().is_some_and(|it| it.is_behind(limit));
+        if rebuild.stage != Stage::Taken || is_behind && !planted.is(Mutant::RebuildOutrunsEngine) {
+            return;
+        }
+        (rebuild.seq, rebuild.stage) = (rebuild.seq + 1, Stage::Asked);
+        let export = Export::Chunk { backup: rebuild.backup, seq: rebuild.seq };
+        self.rebuild_request(now, id, export, out);
+    }
+
     /// Takes the fetched state over, once this replica's own log reaches it: what follows is applied from there.
     pub(crate) fn rebuilt(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let Some(Rebuild { machine: Some(machine), whole: true, .. }) =
+        let Some(Rebuild { machine: Some(machine), stage: Stage::Whole, .. }) =
             group.compared.rebuild.as_deref()
         else {
             return;
@@ -282,16 +310,16 @@ impl Node {
             return; // Entries on their way: once they are committed here, it is tried again.
         }
         let Some(term) = group.raft.term_at(index) else {
-            group.compared.rebuild = None; // The log was cut meanwhile.
-            return;
+            return self.sweep.discard(group.compared.give_up()); // The log was cut meanwhile.
         };
         let rebuild = group.compared.rebuild.take().expect("just seen");
         let rebuilt = rebuild.machine.expect("just seen");
-        self.sweep.discard(core::mem::replace(&mut group.machine, rebuilt));
+        self.sweep.discard([core::mem::replace(&mut group.machine, rebuilt)]);
+        self.sweep.unstage(group.staging.take());
         group.applied_term = term;
         let later = |entry: &&raft::Entry| entry.index > index && entry.index <= commit;
         group.queue = Queue::from(group.raft.entries().filter(later).cloned().collect::<Vec<_>>());
-        (group.paused, group.view, group.staging) = (None, None, None);
+        (group.paused, group.view) = (None, None);
         group.reads.values_mut().for_each(|read| read.loading = None);
         group.compared.quarantined = false;
         let keyspace = group.info.keyspace.name.clone();
@@ -310,6 +338,16 @@ impl Compared {
     pub(crate) fn machine_mut(&mut self) -> Option<&mut Machine> {
         self.rebuild.as_mut().and_then(|rebuild| rebuild.machine.as_mut())
     }
+
+    /// The same, to look at.
+    pub(crate) fn machine(&self) -> Option<&Machine> {
+        self.rebuild.as_ref().and_then(|rebuild| rebuild.machine.as_ref())
+    }
+
+    /// Fetches no more: what has come of that state.
+    pub(crate) fn give_up(&mut self) -> Option<Machine> {
+        self.rebuild.take()?.machine
+    }
 }
 
 impl Group {
@@ -321,6 +359,11 @@ impl Group {
     /// Whether it fetches a state. It will go on from its own log, wherever that state ends.
     pub(crate) fn is_being_rebuilt(&self) -> bool {
         self.compared.rebuild.is_some()
+    }
+
+    /// Whether it could take the state that it fetches over without another entry.
+    pub(crate) fn has_reached_what_it_fetches(&self) -> bool {
+        self.compared.machine().is_some_and(|it| it.applied() <= self.raft.commit_index())
     }
 
     /// Whether an input asks this replica to lead what it must not be asked about: it would only hand over again.

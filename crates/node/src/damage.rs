@@ -57,7 +57,7 @@ impl Node {
         if id != CATALOG_GROUP {
             let group = self.groups.remove(&id).expect("served until now");
             self.census.remove(id, &group);
-            self.sweep.discard(group.machine);
+            self.sweep.dissolve(*group);
         }
         self.write_base(out);
         Node::event(out, Event::Damaged { keyspace, place });

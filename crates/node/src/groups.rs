@@ -266,7 +266,7 @@ impl Node {
         loop {
             let wants = self.wants(id);
             let Some(group) = self.groups.get_mut(&id) else { return };
-            if group.paused.is_some() || group.applying || group.is_behind(limit) {
+            if group.paused.is_some() || group.applying || group.machine.is_behind(limit) {
                 break;
             }
             if left.is_spent() && !group.queue.is_empty() {

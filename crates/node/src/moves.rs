@@ -132,8 +132,8 @@ impl Node {
         let group = self.groups.remove(&id);
         let (held, reads) = group.map_or((None, Numbered::default()), |group| {
             self.census.remove(id, &group);
-            self.sweep.discard(group.machine);
-            (Some(group.info), group.reads)
+            let (info, reads) = self.sweep.dissolve(*group);
+            (Some(info), reads)
         });
         let info = held.or(lost).expect("only what is here is deleted");
         if !self.config.planted.is(Mutant::ForgetTombstone) {

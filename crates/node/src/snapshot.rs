@@ -62,11 +62,6 @@ impl View {
         matches!(self.purpose, Purpose::Backup { .. })
     }
 
-    /// Whether it was frozen for a follower.
-    pub(crate) fn is_sent(&self) -> bool {
-        matches!(self.purpose, Purpose::Send { .. })
-    }
-
     /// The first chunk and the position, as long as nothing later was asked for.
     pub(crate) fn first(&self) -> Option<(Bytes, &Mark)> {
         let first = self.given.clone().filter(|_| self.chunks.next() == 1)?;

@@ -140,7 +140,8 @@ impl Node {
         );
         assert!(mark.index >= group.machine.applied(), "a snapshot took the state back");
         group.view = None; // A view of the state that is gone.
-        self.sweep.discard(core::mem::replace(&mut group.machine, staging.loading.machine));
+        self.sweep.discard([core::mem::replace(&mut group.machine, staging.loading.machine)]);
+        self.sweep.discard(group.compared.give_up());
         group.applied_term = mark.term;
         group.compared = Default::default(); // The leader's state, whatever the one before was.
         group.queue.clear();

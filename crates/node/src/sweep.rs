@@ -3,12 +3,14 @@
 //!
 //! What waits here does not count as used memory. It goes several times faster than a node takes writes.
 
+use crate::group::{Group, PendingRead};
 use crate::machine::Machine;
+use crate::message::Replica;
 use crate::staging::Staging;
 use crate::state::{Node, Timer};
 use alloc::collections::VecDeque;
 use data::{Db, Flushed};
-use stdx::{Duration, Now};
+use stdx::{Duration, Now, Numbered};
 
 /// So many pieces are freed at a time for each state that waits: about a millisecond.
 pub(crate) const PIECES: usize = 4096;
@@ -27,14 +29,21 @@ impl Sweep {
         self.0.extend(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
     }
 
-    /// Takes a state that nobody needs.
-    pub(crate) fn discard(&mut self, machine: Machine) {
-        self.0.extend(machine.into_db().into_iter().flat_map(Db::dissolve));
+    /// Takes states that nobody needs.
+    pub(crate) fn discard(&mut self, machines: impl IntoIterator<Item = Machine>) {
+        self.0.extend(machines.into_iter().filter_map(Machine::into_db).flat_map(Db::dissolve));
     }
 
     /// Takes what has come of a snapshot that is not installed.
     pub(crate) fn unstage(&mut self, staging: Option<Box<Staging>>) {
-        staging.into_iter().for_each(|staging| self.discard(staging.loading.machine));
+        self.discard(staging.map(|staging| staging.loading.machine));
+    }
+
+    /// Takes every state of a replica that goes; answers which it was, and who waited to read it.
+    pub(crate) fn dissolve(&mut self, mut group: Group) -> (Replica, Numbered<u64, PendingRead>) {
+        self.unstage(group.staging);
+        self.discard(group.compared.give_up().into_iter().chain([group.machine]));
+        (group.info, group.reads)
     }
 
     pub(crate) fn is_done(&self) -> bool {

@@ -167,6 +167,11 @@ impl Machine {
         self.keys().and_then(|keys| keys.db.table_id()).map(|id| id.serial)
     }
 
+    /// Whether its engine has so much to write that whoever has more waits for an answer.
+    pub(crate) fn is_behind(&self, limit: u64) -> bool {
+        self.keys().is_some_and(|keys| keys.db.is_behind(limit))
+    }
+
     /// About how many bytes of its keys are in memory.
     pub(crate) fn in_memory(&self) -> u64 {
         self.keys().map_or(0, |keys| keys.db.in_memory())
@@ -292,14 +297,16 @@ impl Node {
     /// Whether a follower's state is so far behind that this is to be lost, and sent again. Its log would take it at
     /// once, and memory would hold what is not applied, or what the engine has not taken.
     pub(crate) fn would_swamp(&self, group: &Group, message: &raft::Message) -> bool {
-        let limit = self.backlog_limit(group.info.group);
+        let id = group.info.group;
+        let limit = self.backlog_limit(id);
         match message {
             raft::Message::Append { entries, .. } => {
-                !entries.is_empty() && group.queue.bytes() as u64 > limit
+                let is_full = group.queue.bytes() as u64 > limit
+                    || group.is_being_rebuilt() && self.has_enough_to_rebuild(id);
+                is_full && !entries.is_empty()
             }
             raft::Message::Chunk { .. } => {
-                let staged = group.staging.as_ref().and_then(|it| it.loading.machine.keys());
-                staged.is_some_and(|keys| keys.db.is_behind(limit))
+                group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }
             _ => false,
         }
@@ -324,6 +331,7 @@ impl Node {
             None => self.apply(now, id, out), // It may have waited until something was written.
         }
         self.view_read(now, id, out);
+        self.fetch_next(now, id, out);
     }
 }
 
@@ -338,11 +346,6 @@ fn machines<'a>(
 }
 
 impl Group {
-    /// Whether its engine has so much to write that applying waits for an answer.
-    pub(crate) fn is_behind(&self, limit: u64) -> bool {
-        self.machine.keys().is_some_and(|keys| keys.db.is_behind(limit))
-    }
-
     /// How much of its state may be in memory, if that is `limit` for a table on disk: the measure of the entries that
     /// are kept beside it.
     pub(crate) fn state_in_memory(&self, limit: u64) -> u64 {

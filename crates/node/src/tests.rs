@@ -47,6 +47,7 @@ mod placement;
 mod pubsub;
 mod quorum_bounds;
 mod quorums;
+mod rebuilds;
 mod registers;
 mod reshard;
 mod rounds;

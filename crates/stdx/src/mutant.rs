@@ -387,6 +387,14 @@ pub enum Mutant {
     SmallGroupPins,
     /// node: what is written while a large table is copied for a backup leaves memory.
     TrimBehindBackup,
+    /// node: all that is written while a state is copied for a backup stays in memory, however much it is.
+    HoldWholeBackup,
+    /// node: a replica that is being rebuilt takes more entries than it can keep until it has the state.
+    RebuildTakesAll,
+    /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.
+    RebuildOutrunsEngine,
+    /// node: the log that was there when a transfer of a large table began counts against it.
+    TransferPaysForLog,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

@@ -43,7 +43,7 @@ pub use checksum::{crc32c, crc32c_append};
 pub use disk::{Disk, DiskError};
 pub use log::{Damage, GroupMask, Log, LogConfig, LogError, Recovery, Torn};
 pub use table::{
-    Answer, Ask, CachedTable, Cleared, Engine, EngineConfig, EngineError, Lookup, MemoryTable,
-    MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window, hash_of,
-    prefetch, prefetch_shared,
+    Answer, Ask, CachedTable, Cleared, Engine, EngineConfig, EngineError, Forgotten, Lookup,
+    MemoryTable, MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window,
+    hash_of, prefetch, prefetch_shared,
 };

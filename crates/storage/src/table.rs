@@ -12,7 +12,7 @@ mod prefetch;
 mod shared;
 
 pub use ask::{Answer, Ask, Needs, Stretch, TableId, Window};
-pub use cached::{CachedTable, Scanned};
+pub use cached::{CachedTable, Forgotten, Scanned};
 pub use engine::{Engine, EngineConfig, EngineError};
 pub use memory::{Cleared, MemoryTable};
 pub use missing::MissingTable;

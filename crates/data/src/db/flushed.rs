@@ -2,17 +2,16 @@
 //! the state takes them and frees some at a time. No part of the state.
 
 use super::Db;
-use crate::store::Kept;
+use crate::store::Lost;
 use crate::value::Remains;
 use alloc::collections::BTreeSet;
 use core::mem::take;
 use stdx::Bytes;
-use storage::Cleared;
 
 /// Entries and their indexes that nobody needs.
 #[derive(Clone, Debug, Default)]
 pub struct Flushed {
-    entries: Option<Cleared<Kept>>,
+    entries: Option<Lost>,
     /// Of those entries, the collections that are being freed.
     values: Remains,
     expiries: BTreeSet<(u64, Bytes)>,
@@ -25,8 +24,10 @@ impl Flushed {
         if self.values.free_one() {
             return true;
         }
-        if let Some(kept) = self.entries.as_mut().and_then(Iterator::next) {
-            self.values.add(kept.entry.value);
+        if let Some(piece) = self.entries.as_mut().and_then(Iterator::next) {
+            if let Some(entry) = piece {
+                self.values.add(entry.value);
+            }
             return true;
         }
         self.expiries.pop_last().is_some() || self.ordered.pop_last().is_some()
@@ -55,7 +56,7 @@ impl Db {
             .then(|| Flushed { entries, ..indexes.map_or_else(Flushed::default, |it| *it) })
     }
 
-    /// Nobody needs the state any more: all that it holds, to be freed. Of a table on disk, the indexes.
+    /// Nobody needs the state any more: all that it holds in memory, to be freed.
     pub fn dissolve(mut self) -> impl Iterator<Item = Flushed> {
         let earlier = self.take_flushed();
         self.thaw();

@@ -2,6 +2,8 @@
 
 use super::{args, at};
 use crate::{Db, Flushed, execute};
+use stdx::Planted;
+use storage::TableId;
 
 const KEYS: usize = 2_000;
 
@@ -28,6 +30,17 @@ fn each_key_and_each_expiry_is_a_piece() {
         assert_eq!(pieces(db.take_flushed()), each * KEYS);
         assert!(db.take_flushed().is_none() && db.is_empty());
     }
+}
+
+#[test]
+fn so_is_what_a_table_on_disk_has_in_memory() {
+    let mut db = Db::on_disk(1 << 20, TableId { group: 1, serial: 1 }, Planted::NONE);
+    (0..KEYS).for_each(|i| run(&mut db, &format!("SET k{i} v")));
+    ["FLUSHDB", "SET k v", "FLUSHDB"].iter().for_each(|line| run(&mut db, line));
+    // Each key, and its place among those that are to be written.
+    assert_eq!(pieces(db.take_flushed()), 2 * KEYS);
+    run(&mut db, "SET later v");
+    assert_eq!(pieces(db.dissolve()), 2);
 }
 
 #[test]

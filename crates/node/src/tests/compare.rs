@@ -211,11 +211,8 @@ fn a_replica_in_quarantine_writes_no_snapshot_of_its_own_to_the_end() {
         writing(&trio, leader).map(|n| (n, leader))
     });
     let (n, leader) = begun.expect("a follower writes a snapshot");
-    let index = trio.machine(n, DEFAULT_GROUP).applied();
     let mark = trio.nodes[n].0.core().groups[&DEFAULT_GROUP].raft.mark().index;
-    let word =
-        trio.nodes[leader].0.core().packet(Content::Diverged { group: DEFAULT_GROUP, index });
-    trio.mail.push_back((NodeId(leader as u64 + 1), NodeId(n as u64 + 1), word));
+    trio.accuse(n, leader);
     for _ in 0..2 * PERIOD.as_millis() {
         if trio.told(n, REBUILT) > 0 {
             break;

@@ -15,7 +15,7 @@ fn large(level: u16, planted: Planted) -> impl Fn(u64) -> Config {
 
 impl Trio {
     /// Who leads, and who is cut off from now on.
-    fn with_large_table(level: u16, planted: Planted) -> (Trio, usize, usize) {
+    pub(super) fn with_large_table(level: u16, planted: Planted) -> (Trio, usize, usize) {
         let mut trio = Trio::with(256 << 10, large(level, planted));
         trio.sets(0, 1);
         let leader = trio.led_by().expect("one leads");
@@ -30,7 +30,7 @@ impl Trio {
         (trio, leader, lagging)
     }
 
-    fn group(&self, n: usize) -> &crate::Group {
+    pub(super) fn group(&self, n: usize) -> &crate::Group {
         &self.nodes[n].0.core().groups[&DEFAULT_GROUP]
     }
 
@@ -51,7 +51,7 @@ impl Trio {
         most
     }
 
-    fn agrees(&mut self, n: usize, leader: usize) {
+    pub(super) fn agrees(&mut self, n: usize, leader: usize) {
         self.turns(2_000);
         let state = |n| (self.applied(n), self.group(n).machine.sum());
         assert_eq!(state(n), state(leader));
@@ -116,7 +116,7 @@ fn held_for_backups(planted: Planted) -> (bool, usize) {
     trio.turns(10_000); // Until its own snapshots are over.
     trio.run(leader, 2, &["ATOLL BACKUP BEGIN default"]);
     let began = trio.applied(leader);
-    trio.sets(leader, 100);
+    trio.sets(leader, 35);
     let reaches = trio.group(leader).raft.term_at(began).is_some();
     trio.run(leader, 2, &["ATOLL BACKUP END"]);
     let snapshots = trio.group(leader).snapshots;
@@ -130,6 +130,54 @@ fn a_backup_of_a_large_table_finds_what_was_written_meanwhile_and_later_ones_cos
     let (reaches, later) = held_for_backups(Planted::NONE);
     assert!(reaches && (4096..3 * 4096).contains(&later), "{reaches}, {later} bytes");
     assert!(!held_for_backups(Planted::one(Mutant::TrimBehindBackup)).0);
+}
+
+/// The most bytes of entries that a leader holds while 65 KB are written during a backup.
+fn held_during_a_backup(planted: Planted) -> usize {
+    let (mut trio, leader, _) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = None;
+    trio.turns(10_000); // Until its own snapshots are over.
+    trio.run(leader, 2, &["ATOLL BACKUP BEGIN default"]);
+    let most = trio.writes_until(leader, 20, |trio| trio.group(leader).raft.log_bytes() > 65_000);
+    let chunk = trio.run(leader, 2, &["ATOLL BACKUP CHUNK 1"]);
+    assert!(chunk.starts_with("*4 $4 last :0"), "the backup goes on: {chunk}");
+    most
+}
+
+#[test]
+fn a_backup_that_takes_long_does_not_fill_the_leaders_memory() {
+    let ours = held_during_a_backup(Planted::NONE);
+    let all = held_during_a_backup(Planted::one(Mutant::HoldWholeBackup));
+    assert!((15_000..=4 * 4096).contains(&ours) && all > 60_000, "{ours} and {all} bytes");
+}
+
+/// Whether a transfer arrives that begins just before a snapshot is due, while nearly as much is written as the table
+/// has.
+fn arrives_behind_a_long_log(planted: Planted) -> bool {
+    let (mut trio, leader, lagging) = Trio::with_large_table(LEVEL, planted);
+    trio.sets(leader, 300);
+    trio.turns(10_000); // Until its own snapshots are over.
+    let state = usize::try_from(trio.group(leader).machine.bytes()).expect("small");
+    let log = |trio: &Trio| trio.group(leader).raft.log_bytes() - trio.group(leader).meanwhile;
+    while log(&trio) < state / 5 || trio.group(leader).view.is_some() {
+        trio.sets(leader, 1);
+    }
+    trio.cut = None;
+    trio.turns(500);
+    let before = log(&trio);
+    for _ in 0..(state * 9 / 10) / 4_000 {
+        let line = format!("SET k0 {}", "v".repeat(3_900));
+        assert_eq!(trio.run(leader, 1, &[&line]), "+OK");
+        trio.turns(30);
+    }
+    assert!(before >= state / 5 && !trio.received(lagging), "no long transfer");
+    !trio.events.iter().any(|(_, event)| matches!(event, Event::Outrun { .. }))
+}
+
+#[test]
+fn a_transfer_is_not_given_up_for_what_was_logged_before_it() {
+    assert!(arrives_behind_a_long_log(Planted::NONE));
+    assert!(!arrives_behind_a_long_log(Planted::one(Mutant::TransferPaysForLog)));
 }
 
 /// Bytes of snapshots that a follower writes for some 200 KB of entries, in which it is started again so many times.

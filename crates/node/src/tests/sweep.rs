@@ -72,3 +72,31 @@ fn a_state_that_a_snapshot_has_replaced() {
     let counts = trio.sweeps(3_000);
     assert!(trio.received(away) && takes_its_time(&counts[away]), "{counts:?}");
 }
+
+#[test]
+fn a_state_that_was_rebuilt() {
+    let mut trio = Trio::with(1 << 20, roomy);
+    trio.fill(0, "k");
+    let leader = trio.led_by().expect("one leads");
+    let follower = (leader + 1) % 3;
+    trio.accuse(follower, leader);
+    let counts = trio.sweeps(300);
+    assert!(takes_its_time(&counts[follower]), "{counts:?}");
+}
+
+#[test]
+fn what_has_come_of_a_rebuild_that_is_given_up() {
+    let mut trio = Trio::with(1 << 20, |n| Config { chunk_bytes: 16 << 10, ..roomy(n) });
+    trio.fill(0, "k");
+    let leader = trio.led_by().expect("one leads");
+    let follower = (leader + 1) % 3;
+    trio.accuse(follower, leader);
+    let fetched =
+        |trio: &Trio| trio.group(follower).compared.machine()?.keys().map(|it| it.db.len());
+    while fetched(&trio) < Some(3 * PIECES) {
+        trio.turn();
+    }
+    trio.cut = Some(NodeId(leader as u64 + 1));
+    let counts = trio.sweeps(2_000);
+    assert!(counts[follower] >= 3 && trio.group(follower).is_quarantined(), "{counts:?}");
+}

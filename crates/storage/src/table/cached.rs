@@ -7,9 +7,11 @@
 //! still in memory, because the answer to its write comes later. So what is in memory always goes before what
 //! was loaded.
 
+mod forgotten;
 mod reading;
 mod scan;
 
+pub use forgotten::Forgotten;
 pub use scan::Scanned;
 
 use super::ask::{Answer, Ask, Needs, TableId};
@@ -110,6 +112,8 @@ pub struct CachedTable<E> {
     /// The last key of a snapshot that is being loaded.
     filled: Option<(u64, Bytes)>,
     asks: Vec<Ask>,
+    /// What was in memory when it was cleared last.
+    forgotten: Option<Box<Forgotten<E>>>,
 }
 
 fn cost<E: Weigh>(key: usize, entry: Option<&E>) -> u64 {
@@ -140,6 +144,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             reading: None,
             filled: None,
             asks: Vec::new(),
+            forgotten: None,
         }
     }
 
@@ -353,6 +358,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             names: self.names,
             reading: self.reading.take(),
             asks: core::mem::take(&mut self.asks),
+            forgotten: self.forget_all(),
             ..CachedTable::new(self.id, self.planted)
         };
     }

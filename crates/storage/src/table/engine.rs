@@ -234,7 +234,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
         Ok(keeping.into_iter().chain([begun]).try_for_each(|it| it.commit())?)
     }
 
-    /// A new file instead of the old: removing a file costs the same however much it held.
+    /// A new file instead of the old: no key is looked at, and the disk frees the file when it likes.
     fn clear(&mut self, table: TableId) -> Result<(), EngineError> {
         let Some(Held { store, mut view }) = self.tables.remove(&table) else { return Ok(()) };
         match view.as_mut().filter(|view| view.cleared.is_none()) {

@@ -31,7 +31,13 @@ pub struct MemoryTable<E> {
 pub struct Cleared<E> {
     shards: Vec<Shard<E>>,
     /// How many they were.
-    len: usize,
+    pub(super) len: usize,
+}
+
+impl<E> From<Map<E>> for Cleared<E> {
+    fn from(Map { shards, len, .. }: Map<E>) -> Cleared<E> {
+        Cleared { shards, len }
+    }
 }
 
 impl<E> Iterator for Cleared<E> {
@@ -367,8 +373,8 @@ impl<E: Clone + Weigh> MemoryTable<E> {
 
     fn give_up(&mut self, map: Option<Map<E>>) {
         let waiting = self.cleared.as_ref().map_or(0, |cleared| cleared.len);
-        if let Some(Map { shards, len, .. }) = map.filter(|map| map.len > waiting) {
-            self.cleared = Some(Cleared { shards, len });
+        if let Some(map) = map.filter(|map| map.len > waiting) {
+            self.cleared = Some(map.into());
         }
     }
 

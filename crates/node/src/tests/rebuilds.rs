@@ -1,0 +1,153 @@
+//! A rebuild takes as long as the state is large, and needs no more memory for that: not at the leader, and not at the
+//! replica.
+
+use super::hostile::small;
+use super::*;
+use crate::message::Content;
+use crate::{DEFAULT_GROUP, Event, LEVEL};
+use stdx::Mutant;
+
+/// What may be kept in entries for a copy of the tables of `large`, and one write more.
+const ROOM: usize = 4 * 4096 + 512;
+
+fn has_entries(content: &Content) -> bool {
+    let Content::Raft { message, .. } = content else { return false };
+    matches!(message, raft::Message::Append { entries, .. } if !entries.is_empty())
+}
+
+impl Trio {
+    /// Tells `n` that it differs from the majority.
+    pub(super) fn accuse(&mut self, n: usize, leader: usize) {
+        let word = Content::Diverged { group: DEFAULT_GROUP, index: self.applied(n) };
+        let word = self.nodes[leader].0.core().packet(word);
+        self.mail.push_back((NodeId(leader as u64 + 1), NodeId(n as u64 + 1), word));
+        self.turn();
+        assert!(self.group(n).is_being_rebuilt());
+    }
+
+    /// Who leads a large table on disk, and who has just begun to fetch it.
+    fn rebuilding(planted: Planted) -> (Trio, usize, usize) {
+        let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, planted);
+        trio.cut = None;
+        trio.turns(10_000); // Until the leader's own snapshots are over.
+        trio.accuse(follower, leader);
+        (trio, leader, follower)
+    }
+
+    /// Writes every `pause` ms while `n` fetches the state; the most bytes of entries that the leader held, and `n`.
+    fn writes_during_a_rebuild(&mut self, leader: usize, n: usize, pause: usize) -> [usize; 2] {
+        let mut most = [0; 2];
+        while self.group(n).is_being_rebuilt() {
+            self.sets(leader, 1);
+            self.turns(pause);
+            for (most, n) in most.iter_mut().zip([leader, n]) {
+                *most = self.group(n).raft.bytes_in_memory().max(*most);
+            }
+        }
+        most
+    }
+
+    fn was_rebuilt(&self, n: usize) -> bool {
+        self.events.iter().any(|(at, event)| *at == n && matches!(event, Event::Rebuilt { .. }))
+    }
+}
+
+#[test]
+fn a_busy_table_on_disk_is_rebuilt_in_the_memory_that_there_is() {
+    let (mut trio, leader, follower) = Trio::rebuilding(Planted::NONE);
+    let most = trio.writes_during_a_rebuild(leader, follower, 5);
+    assert!(trio.was_rebuilt(follower) && most.iter().all(|it| *it < ROOM), "{most:?} bytes");
+    trio.agrees(follower, leader);
+    assert!(!trio.received(follower), "what it did not take was spooled");
+
+    let (mut trio, leader, follower) = Trio::rebuilding(Planted::one(Mutant::HoldWholeBackup));
+    assert!(trio.writes_during_a_rebuild(leader, follower, 5)[0] > 2 * ROOM);
+    let (mut trio, leader, follower) = Trio::rebuilding(Planted::one(Mutant::RebuildTakesAll));
+    trio.writes_during_a_rebuild(leader, follower, 5);
+    assert!(!trio.was_rebuilt(follower));
+}
+
+/// There is no spool: it may need a snapshot afterwards.
+#[test]
+fn so_is_a_busy_table_in_memory() {
+    let mut trio = Trio::with(256 << 10, |n| Config { chunk_bytes: 20, ..small(4096)(n) });
+    (0..600).for_each(|key| assert_eq!(trio.run(0, 1, &[&format!("SET s{key} v")]), "+OK"));
+    trio.turns(10_000);
+    let leader = trio.led_by().expect("one leads");
+    let follower = (leader + 1) % 3;
+    trio.accuse(follower, leader);
+    let before = trio.group(leader).raft.log_bytes();
+    let most = trio.writes_during_a_rebuild(leader, follower, 0);
+    let room = usize::try_from(4 * trio.group(leader).machine.bytes()).expect("small") + 512;
+    assert!(trio.group(leader).raft.log_bytes() - before > room, "all that was written fits");
+    assert!(trio.was_rebuilt(follower) && most.iter().all(|it| *it < room), "{most:?} of {room}");
+    trio.turns(10_000);
+    trio.agrees(follower, leader);
+}
+
+#[test]
+fn writes_wait_for_a_rebuild_if_they_need_that_replica_and_it_is_full() {
+    let (mut trio, leader, follower) = Trio::rebuilding(Planted::NONE);
+    trio.cut = Some(NodeId((3 - leader - follower) as u64 + 1));
+    let term = trio.group(leader).raft.term();
+    let most = trio.writes_during_a_rebuild(leader, follower, 5);
+    assert!(trio.was_rebuilt(follower) && most.iter().all(|it| *it < ROOM), "{most:?} bytes");
+    assert_eq!(trio.group(leader).raft.term(), term);
+    trio.agrees(follower, leader);
+}
+
+/// It needs the entries up to the state before it can take that over, however many they are.
+#[test]
+fn a_replica_that_is_far_behind_what_it_fetches_goes_on_taking_entries() {
+    let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, Planted::NONE);
+    trio.sets(leader, 150);
+    trio.loses = has_entries;
+    trio.cut = None;
+    trio.turns(10_000);
+    trio.accuse(follower, leader);
+    trio.turns(200);
+    assert!(trio.group(follower).compared.machine().is_some());
+    trio.loses = |_| false;
+    trio.turns(10_000);
+    assert!(trio.was_rebuilt(follower) && !trio.received(follower));
+    trio.agrees(follower, leader);
+}
+
+/// The leader's answer to its last word comes before the entries do.
+#[test]
+fn a_whole_state_waits_for_the_log() {
+    let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, Planted::NONE);
+    trio.sets(leader, 5);
+    trio.loses = has_entries;
+    trio.cut = None;
+    trio.turns(10_000);
+    trio.accuse(follower, leader);
+    trio.turns(8_000);
+    assert!(trio.group(leader).view.is_none() && !trio.was_rebuilt(follower));
+    trio.loses = |_| false;
+    trio.turns(500);
+    assert!(trio.was_rebuilt(follower));
+}
+
+/// The most that a replica holds of the state it fetches while its engine stands still for five seconds.
+fn fetched_beside_a_slow_engine(planted: Planted) -> u64 {
+    let (mut trio, leader, follower) = Trio::rebuilding(planted);
+    let mut most = 0;
+    for _ in 0..5_000 {
+        trio.engines[follower].1.iter_mut().for_each(|(heard, _)| *heard = u64::MAX);
+        trio.turn();
+        most = most.max(trio.group(follower).compared.machine().map_or(0, |it| it.in_memory()));
+    }
+    trio.engines[follower].1.iter_mut().for_each(|(heard, _)| *heard = 0);
+    trio.turns(8_000);
+    assert!(trio.was_rebuilt(follower));
+    trio.agrees(follower, leader);
+    most
+}
+
+#[test]
+fn a_replica_fetches_no_faster_than_its_engine_writes() {
+    let ours = fetched_beside_a_slow_engine(Planted::NONE);
+    let hasty = fetched_beside_a_slow_engine(Planted::one(Mutant::RebuildOutrunsEngine));
+    assert!(ours < 2 * 4096 && hasty > 10 * 4096, "{ours} and {hasty} bytes");
+}

@@ -1,0 +1,44 @@
+//! What a table on disk had in memory when it was cleared. A cache may hold millions of keys: whoever owns the table
+//! takes them, and frees some at a time.
+
+use super::{CachedTable, Slot};
+use crate::table::Cleared;
+use core::mem::take;
+use std::collections::VecDeque;
+use stdx::Bytes;
+
+/// Each step frees a key, or a place that names one, and gives the entry if there was one.
+#[derive(Clone, Debug)]
+pub struct Forgotten<E> {
+    slots: Cleared<Slot<E>>,
+    queue: VecDeque<Bytes>,
+    ring: VecDeque<(Bytes, u64)>,
+}
+
+impl<E> Iterator for Forgotten<E> {
+    type Item = Option<E>;
+
+    fn next(&mut self) -> Option<Option<E>> {
+        if self.queue.pop_back().is_some() || self.ring.pop_back().is_some() {
+            return Some(None);
+        }
+        self.slots.next().map(|slot| slot.entry)
+    }
+}
+
+impl<E> CachedTable<E> {
+    /// What [`CachedTable::clear`] has left to be freed. Of two clearings since the last call, the smaller is freed
+    /// already.
+    pub fn take_forgotten(&mut self) -> Option<Forgotten<E>> {
+        self.forgotten.take().map(|forgotten| *forgotten)
+    }
+
+    pub(super) fn forget_all(&mut self) -> Option<Box<Forgotten<E>>> {
+        let (slots, earlier) = (Cleared::from(take(&mut self.slots)), self.forgotten.take());
+        if slots.len <= earlier.as_ref().map_or(0, |it| it.slots.len) {
+            return earlier;
+        }
+        let (queue, ring) = (take(&mut self.queue), take(&mut self.ring));
+        Some(Box::new(Forgotten { slots, queue, ring }))
+    }
+}
