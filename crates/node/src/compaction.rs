@@ -9,8 +9,11 @@ use crate::state::Node;
 use protocol::{Effects, Input};
 use stdx::{Mutant, Now};
 
-/// So many times the state may be kept in entries for whoever copies it: a follower, a backup, or this replica itself.
+/// So many times the state may be kept in entries for whoever copies it: a follower, or a backup.
 const TOO_LONG: u64 = 4;
+
+/// So many times the state a replica takes in entries while it is being rebuilt.
+const REBUILD_ROOM: u64 = 2;
 
 /// A table on disk is written anew for a log of this part of it, and no less. More would not be worth it: a start
 /// applies the log key by key, which takes several times as long as to load as many bytes of a snapshot.
@@ -30,11 +33,11 @@ impl Node {
         if !self.groups.contains_key(&id) {
             return;
         }
-        let (least, room, part) = (self.least(id), self.log_room(id), self.rewritten_after(id));
+        self.hold_log(id);
+        let (least, part) = (self.least(id), self.rewritten_after(id));
         let ((_, in_all), planted) = (self.patience(id), self.config.planted);
         let group = self.groups.get_mut(&id).expect("just seen");
         self.sweep.unstage(group.take_overtaken());
-        group.raft.set_hold(usize::try_from(room).unwrap_or(usize::MAX));
         let excused = if planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
         let log = group.raft.log_bytes().saturating_sub(excused) as u64;
         let outweighs = log + group.redone > least.max(part);
@@ -61,13 +64,22 @@ impl Node {
         self.config.snapshot_bytes.max(self.groups[&id].state_in_memory(self.cache_limit()))
     }
 
+    /// Tells a group's core which entries stay in memory.
+    pub(crate) fn hold_log(&mut self, id: GroupId) {
+        let (room, planted) = (self.log_room(id), self.config.planted);
+        let group = self.groups.get_mut(&id).expect("just seen");
+        group.raft.set_hold(usize::try_from(room).unwrap_or(usize::MAX));
+        group.raft.pin(group.fetched_at().filter(|_| !planted.is(Mutant::TrimBehindRebuild)));
+    }
+
     /// How many bytes of a group's entries stay in memory.
     fn log_room(&self, id: GroupId) -> u64 {
         let group = &self.groups[&id];
         let state = group.state_in_memory(self.cache_limit());
         let for_followers = (state / HOLD_PART).max(self.config.snapshot_bytes.min(HOLD));
         // Who copies a state goes on from there with the entries.
-        match if group.is_being_rebuilt() { BackedUp::Copied } else { group.backed_up } {
+        match group.backed_up {
+            _ if group.is_being_rebuilt() => REBUILD_ROOM * self.least(id),
             BackedUp::Never => for_followers,
             BackedUp::Asked => self.least(id) + for_followers,
             BackedUp::Copied if self.config.planted.is(Mutant::HoldWholeBackup) => u64::MAX,
@@ -75,13 +87,17 @@ impl Node {
         }
     }
 
-    /// Whether a replica that is being rebuilt must take no more entries: it would lose those that follow the state it
-    /// fetches. The other half is for the last that it took.
+    /// Whether the entries that follow the state which a replica fetches fill its room, and it can do without more.
     pub(crate) fn has_enough_to_rebuild(&self, id: GroupId) -> bool {
-        let group = &self.groups[&id];
-        group.has_reached_what_it_fetches()
-            && group.raft.bytes_in_memory() as u64 > self.log_room(id) / 2
-            && !self.config.planted.is(Mutant::RebuildTakesAll)
+        let (group, planted) = (&self.groups[&id], self.config.planted);
+        let commit = group.raft.commit_index();
+        // Chunks are reads: before an entry of its term is committed, a leader neither gives nor refuses one.
+        let is_served = group.raft.term_at(commit) == Some(group.raft.term())
+            || planted.is(Mutant::RebuildStarvesLeader);
+        group.fetched_at().is_some_and(|index| index <= commit)
+            && is_served
+            && group.raft.bytes_in_memory() as u64 > self.log_room(id)
+            && !planted.is(Mutant::RebuildTakesAll)
     }
 
     /// How long the log of a table on disk may grow before a snapshot; nothing if all of it would be in memory: at a

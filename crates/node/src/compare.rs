@@ -229,6 +229,7 @@ impl Node {
         }
         group.compared.rebuild =
             Some(Box::new(Rebuild { backup, seq: 0, machine: None, stage: Stage::Asked }));
+        self.hold_log(id);
         self.rebuild_request(now, id, Export::Begin { backup }, out);
     }
 
@@ -273,6 +274,7 @@ impl Node {
             None => self.sweep.discard(group.compared.give_up()),
             Some(false) => {
                 rebuild.stage = Stage::Taken;
+                self.hold_log(id);
                 self.fetch_next(now, id, out);
             }
             Some(true) => {
@@ -361,9 +363,9 @@ impl Group {
         self.compared.rebuild.is_some()
     }
 
-    /// Whether it could take the state that it fetches over without another entry.
-    pub(crate) fn has_reached_what_it_fetches(&self) -> bool {
-        self.compared.machine().is_some_and(|it| it.applied() <= self.raft.commit_index())
+    /// The index of the state that it fetches, once the head has come.
+    pub(crate) fn fetched_at(&self) -> Option<u64> {
+        self.compared.machine().map(Machine::applied)
     }
 
     /// Whether an input asks this replica to lead what it must not be asked about: it would only hand over again.

@@ -20,6 +20,12 @@ impl Raft {
         self.config.hold_bytes = bytes;
     }
 
+    /// Entries after `index` stay in memory beyond the hold, until a snapshot has them or this is called with `None`.
+    /// The host bounds how many come.
+    pub fn pin(&mut self, index: Option<u64>) {
+        self.pinned = index.unwrap_or(u64::MAX);
+    }
+
     /// The host has the chunk for `to` and holds it back on purpose: that is no reason to start over.
     pub fn excuse_transfer(&mut self, to: NodeId) {
         let progress = self.leader_mut().ok().and_then(|leader| leader.followers.get_mut(&to));
@@ -47,7 +53,7 @@ impl Raft {
         let upto = waiting.filter_map(|(_, it)| needed(it)).fold(self.commit, u64::min);
         // What a witness knows to be committed, nobody needs from it.
         let all = if self.is_a_witness() { 0 } else { self.config.hold_bytes };
-        Room { behind: self.config.keep_bytes, all, upto }
+        Room { behind: self.config.keep_bytes, all, upto: upto.min(self.pinned) }
     }
 
     /// The host's snapshot reaches up to `mark`: the entries up to it can go.

@@ -28,6 +28,8 @@ pub struct Raft {
     pub(crate) role: Role,
     /// What was staged of a snapshot before this replica was started again: up to which index, and how many chunks.
     pub(crate) staged: Option<(u64, u64)>,
+    /// Entries after this one stay in memory, whatever they weigh: see [`Raft::pin`].
+    pub(crate) pinned: u64,
     /// Election timeout, or the leader's next heartbeat.
     pub(crate) deadline: Instant,
     /// When this replica last heard from a leader, of whatever term: it promised then to let nobody else lead for
@@ -199,6 +201,7 @@ impl Raft {
             log,
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
+            pinned: u64::MAX,
             deadline: now,
             // A lease it helped to give before the crash may still run: it acts as if it had just heard.
             // Who never knew a term has helped nobody.

@@ -389,8 +389,12 @@ pub enum Mutant {
     TrimBehindBackup,
     /// node: all that is written while a state is copied for a backup stays in memory, however much it is.
     HoldWholeBackup,
-    /// node: a replica that is being rebuilt takes more entries than it can keep until it has the state.
+    /// node: a replica that is being rebuilt takes all entries that come until it has the state, however many.
     RebuildTakesAll,
+    /// node: one that has taken enough does not take a new leader's first entry either.
+    RebuildStarvesLeader,
+    /// node: the entries that follow the state it fetches leave its memory as any do.
+    TrimBehindRebuild,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.
     RebuildOutrunsEngine,
     /// node: the log that was there when a transfer of a large table began counts against it.

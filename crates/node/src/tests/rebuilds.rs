@@ -63,8 +63,43 @@ fn a_busy_table_on_disk_is_rebuilt_in_the_memory_that_there_is() {
     let (mut trio, leader, follower) = Trio::rebuilding(Planted::one(Mutant::HoldWholeBackup));
     assert!(trio.writes_during_a_rebuild(leader, follower, 5)[0] > 2 * ROOM);
     let (mut trio, leader, follower) = Trio::rebuilding(Planted::one(Mutant::RebuildTakesAll));
-    trio.writes_during_a_rebuild(leader, follower, 5);
-    assert!(!trio.was_rebuilt(follower));
+    assert!(trio.writes_during_a_rebuild(leader, follower, 5)[1] > 2 * ROOM);
+}
+
+/// Whether the first attempt succeeds although one entry is more than the replica has room for.
+fn is_rebuilt_beside_a_large_write(planted: Planted) -> bool {
+    let (mut trio, leader, follower) = Trio::rebuilding(planted);
+    trio.turns(100);
+    assert_eq!(trio.run(leader, 1, &[&format!("SET k0 {}", "v".repeat(ROOM))]), "+OK");
+    while trio.group(follower).is_being_rebuilt() {
+        trio.turn();
+    }
+    trio.was_rebuilt(follower)
+}
+
+#[test]
+fn what_follows_the_state_is_kept_however_large_it_is() {
+    assert!(is_rebuilt_beside_a_large_write(Planted::NONE));
+    assert!(!is_rebuilt_beside_a_large_write(Planted::one(Mutant::TrimBehindRebuild)));
+}
+
+/// Whether the other two go on when the leader is lost while the replica takes no entries.
+fn goes_on_without_the_leader(planted: Planted) -> bool {
+    let (mut trio, leader, follower) = Trio::rebuilding(planted);
+    while !trio.nodes[follower].0.core().has_enough_to_rebuild(DEFAULT_GROUP) {
+        trio.sets(leader, 1);
+    }
+    trio.cut = Some(NodeId(leader as u64 + 1));
+    trio.turns(30_000);
+    let third = 3 - leader - follower;
+    assert_eq!(trio.led_by(), Some(third));
+    trio.was_rebuilt(follower) && trio.run(third, 1, &["SET k0 v"]) == "+OK"
+}
+
+#[test]
+fn a_full_replica_lets_a_new_leader_begin() {
+    assert!(goes_on_without_the_leader(Planted::NONE));
+    assert!(!goes_on_without_the_leader(Planted::one(Mutant::RebuildStarvesLeader)));
 }
 
 /// There is no spool: it may need a snapshot afterwards.
