@@ -1,5 +1,7 @@
 //! The real disk: flat files in one folder, owned by one process.
 
+mod trash;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
@@ -7,6 +9,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use storage::{Disk, DiskError};
+use trash::Trash;
 
 /// Held for as long as the folder is open; its content is the pid of the owner, for the error message.
 const LOCK: &str = "lock";
@@ -24,6 +27,7 @@ pub struct FileDisk {
     /// If whole sectors are written past the page cache: the handles for it, `None` where the file system has no such
     /// way.
     direct: Option<BTreeMap<String, Option<File>>>,
+    trash: Trash,
     _lock: File,
 }
 
@@ -86,7 +90,13 @@ impl FileDisk {
             folder.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
         File::open(parent).and_then(|p| p.sync_all()).map_err(io("sync the parent of"))?;
         let folder = folder.to_path_buf();
-        Ok(FileDisk { folder, files: BTreeMap::new(), direct: None, _lock: lock })
+        Ok(FileDisk {
+            folder,
+            files: BTreeMap::new(),
+            direct: None,
+            trash: Trash::default(),
+            _lock: lock,
+        })
     }
 
     /// Writes whole sectors that begin at a page of memory past the page cache from now on. For what is synced at
@@ -196,12 +206,16 @@ impl Disk for FileDisk {
         done.map_err(self.failed("sync", ""))
     }
 
+    /// The name goes at once, the blocks [afterwards](trash). Not so of a file that was never opened, as the tables of
+    /// an earlier life: a start needs their room.
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
-        self.files.remove(file);
-        if let Some(handles) = &mut self.direct {
-            handles.remove(file);
+        let direct = self.direct.as_mut().and_then(|handles| handles.remove(file)).flatten();
+        let last = self.files.remove(file).or(direct);
+        std::fs::remove_file(self.folder.join(file)).map_err(self.failed("remove", file))?;
+        if let Some(last) = last {
+            self.trash.put(&self.folder, last);
         }
-        std::fs::remove_file(self.folder.join(file)).map_err(self.failed("remove", file))
+        Ok(())
     }
 }
 

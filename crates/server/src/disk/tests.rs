@@ -64,3 +64,53 @@ fn past_the_page_cache_or_not_the_bytes_are_the_same() {
     disk.write_at("wal", 0, &memory[page..page + SECTOR]).unwrap();
     assert_eq!(disk.list().unwrap(), [("wal".to_owned(), SECTOR as u64)]);
 }
+
+/// A file of two slices and a byte, and a handle that sees what becomes of it.
+fn large(disk: &mut FileDisk, name: &str) -> File {
+    disk.write_at(name, 2 * trash::SLICE, b"x").unwrap();
+    OpenOptions::new().write(true).open(disk.folder.join(name)).unwrap()
+}
+
+fn len(file: &File) -> u64 {
+    file.metadata().unwrap().len()
+}
+
+#[test]
+fn a_large_file_loses_its_name_at_once_and_its_blocks_afterwards() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut disk = FileDisk::open(dir.path()).unwrap();
+    let watched = large(&mut disk, "table");
+    disk.remove("table").unwrap();
+    assert_eq!(disk.list().unwrap(), []);
+    disk.write_at("table", 0, b"new").unwrap();
+    assert!(disk.trash.is_in_use());
+    while len(&watched) > 0 {
+        std::thread::yield_now();
+    }
+    assert_eq!(disk.list().unwrap(), [("table".to_owned(), 3)], "the name is another file's");
+}
+
+#[test]
+fn what_an_earlier_life_left_is_freed_at_once_since_the_disk_may_be_full() {
+    let dir = tempfile::tempdir().unwrap();
+    large(&mut FileDisk::open(dir.path()).unwrap(), "table");
+    let mut disk = FileDisk::open(dir.path()).unwrap();
+    disk.remove("table").unwrap();
+    assert!(!disk.trash.is_in_use());
+}
+
+#[test]
+fn a_file_is_cut_slice_by_slice_unless_it_has_another_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = large(&mut FileDisk::open(dir.path()).unwrap(), "wal");
+    let lengths = || {
+        let mut seen = Vec::new();
+        trash::cut(dir.path(), &file, |_| seen.push(len(&file))).unwrap();
+        seen
+    };
+    std::fs::hard_link(dir.path().join("wal"), dir.path().join("copy")).unwrap();
+    std::fs::remove_file(dir.path().join("wal")).unwrap();
+    assert_eq!((lengths(), len(&file)), (vec![], 2 * trash::SLICE + 1));
+    std::fs::remove_file(dir.path().join("copy")).unwrap();
+    assert_eq!(lengths(), [2 * trash::SLICE, trash::SLICE, 0]);
+}
