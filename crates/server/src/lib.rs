@@ -21,7 +21,7 @@
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
-//! | `disk` | [`FileDisk`], the real [`storage::Disk`]; its `trash` frees large files; `brake`: one that is slow on demand |
+//! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; `brake`: one that is slow on demand |
 //! | `clock` | time, and the first seed |
 //!
 //! Invariants
