@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use storage::{Disk, DiskError};
-use trash::Trash;
+use trash::{BACKLOG, Trash};
 
 /// Held for as long as the folder is open; its content is the pid of the owner, for the error message.
 const LOCK: &str = "lock";
@@ -135,7 +135,7 @@ impl FileDisk {
         }
     }
 
-    fn handle(&mut self, verb: &'static str, file: &str, create: bool) -> Result<&File, DiskError> {
+    fn handle(&mut self, file: &str, create: bool) -> io::Result<&File> {
         assert!(!file.contains('/') && file != LOCK, "not a name of a flat file: {file}");
         if !self.files.contains_key(file) {
             let opened = OpenOptions::new()
@@ -143,8 +143,7 @@ impl FileDisk {
                 .write(true)
                 .create(create)
                 .truncate(false)
-                .open(self.folder.join(file))
-                .map_err(self.failed(verb, file))?;
+                .open(self.folder.join(file))?;
             self.files.insert(file.to_owned(), opened);
         }
         Ok(&self.files[file])
@@ -182,22 +181,22 @@ impl Disk for FileDisk {
     }
 
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {
-        let done = self.handle("read", file, false)?.read_exact_at(into, offset);
+        let done = self.handle(file, false).and_then(|it| it.read_exact_at(into, offset));
         done.map_err(self.failed("read", file))
     }
 
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        if self.write_direct(file, offset, bytes).map_err(self.failed("write", file))? {
-            return Ok(());
-        }
-        let done = self.handle("write", file, true)?.write_all_at(bytes, offset);
-        done.map_err(self.failed("write", file))
+        let write = || match self.write_direct(file, offset, bytes)? {
+            true => Ok(()),
+            false => self.handle(file, true)?.write_all_at(bytes, offset),
+        };
+        BACKLOG.with_room(write).map_err(self.failed("write", file))
     }
 
     /// `fdatasync`: data, and the length if it changed, but not the times, so that a write into a segment
     /// that was written with zeros costs no journal commit.
     fn sync(&mut self, file: &str) -> Result<(), DiskError> {
-        let done = self.handle("sync", file, false)?.sync_data();
+        let done = self.handle(file, false).and_then(File::sync_data);
         done.map_err(self.failed("sync", file))
     }
 

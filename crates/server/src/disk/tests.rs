@@ -114,3 +114,36 @@ fn a_file_is_cut_slice_by_slice_unless_it_has_another_name() {
     std::fs::remove_file(dir.path().join("copy")).unwrap();
     assert_eq!(lengths(), [2 * trash::SLICE, trash::SLICE, 0]);
 }
+
+#[test]
+fn a_file_is_not_cut_before_its_name_is_gone_for_good() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = large(&mut FileDisk::open(dir.path()).unwrap(), "wal");
+    std::fs::remove_file(dir.path().join("wal")).unwrap();
+    trash::cut(&dir.path().join("cannot be synced"), &file, |_| ()).unwrap_err();
+    assert_eq!(len(&file), 2 * trash::SLICE + 1);
+}
+
+/// How often a write is tried that always fails so, while one file is freed in two slices.
+fn tries(kind: io::ErrorKind) -> usize {
+    let (backlog, (failed, failures)) = (trash::Backlog::new(), std::sync::mpsc::channel());
+    let (backlog, mut tries) = (&backlog, 0);
+    backlog.add();
+    std::thread::scope(|scope| {
+        scope.spawn(move || failures.iter().zip([0, 1]).for_each(|((), gone)| backlog.freed(gone)));
+        let write = || {
+            tries += 1;
+            let _ = failed.send(());
+            Err(kind.into())
+        };
+        assert_eq!(backlog.with_room(write).unwrap_err().kind(), kind);
+        drop(failed);
+    });
+    tries
+}
+
+#[test]
+fn a_disk_is_full_only_when_no_room_comes_back() {
+    assert_eq!(tries(io::ErrorKind::StorageFull), 3);
+    assert_eq!(tries(io::ErrorKind::PermissionDenied), 1);
+}

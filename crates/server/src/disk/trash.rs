@@ -3,18 +3,76 @@
 //! A file system frees a file when its last handle is closed. That takes a second a gigabyte where the device is told
 //! of it (`discard`), and meanwhile every sync on that device waits: long enough for an election. RocksDB's
 //! `DeleteScheduler` does the same for the same reason.
+//!
+//! A disk is not full while blocks are on their way back: a write that finds no room waits for the next slice.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
 /// So many bytes are freed at a time.
 pub(super) const SLICE: u64 = 4 << 20;
 /// So many files wait at most. One more is freed by the caller.
 const MOST: usize = 4096;
+
+/// Of all folders of the process: a log may need the room of a table.
+pub(super) static BACKLOG: Backlog = Backlog::new();
+
+/// What is yet to be freed.
+#[derive(Debug)]
+pub(super) struct Backlog {
+    counts: Mutex<Counts>,
+    moved: Condvar,
+}
+
+#[derive(Debug)]
+struct Counts {
+    files: usize,
+    /// How often room has come back.
+    freed: u64,
+}
+
+impl Backlog {
+    pub(super) const fn new() -> Backlog {
+        Backlog { counts: Mutex::new(Counts { files: 0, freed: 0 }), moved: Condvar::new() }
+    }
+
+    fn counts(&self) -> MutexGuard<'_, Counts> {
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn add(&self) {
+        self.counts().files += 1;
+    }
+
+    /// Room has come back, and so many files are gone for good.
+    pub(super) fn freed(&self, files: usize) {
+        let mut counts = self.counts();
+        (counts.files, counts.freed) = (counts.files - files, counts.freed + 1);
+        self.moved.notify_all();
+    }
+
+    /// Calls `write` again for as long as it finds the disk full and room comes back. Never for a sync: one that has
+    /// failed may have lost its pages.
+    pub(super) fn with_room(&self, mut write: impl FnMut() -> io::Result<()>) -> io::Result<()> {
+        use io::ErrorKind::{QuotaExceeded, StorageFull};
+        loop {
+            let before = self.counts().freed;
+            let error = match write() {
+                Err(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => error,
+                done => return done,
+            };
+            let is_pending = |it: &mut Counts| it.files > 0 && it.freed == before;
+            let counts = self.moved.wait_while(self.counts(), is_pending);
+            if counts.unwrap_or_else(PoisonError::into_inner).freed == before {
+                return Err(error);
+            }
+        }
+    }
+}
 
 /// Where the removed files of one folder go. Its thread begins with the first of them.
 #[derive(Debug, Default)]
@@ -25,7 +83,10 @@ impl Trash {
     /// freed at once.
     pub(super) fn put(&mut self, folder: &Path, file: File) {
         if file.metadata().is_ok_and(|it| it.len() > SLICE) {
-            let _ = self.0.get_or_insert_with(|| spawn(folder.to_path_buf())).try_send(file);
+            BACKLOG.add();
+            if self.0.get_or_insert_with(|| spawn(folder.to_path_buf())).try_send(file).is_err() {
+                BACKLOG.freed(1);
+            }
         }
     }
 
@@ -38,10 +99,16 @@ impl Trash {
 fn spawn(folder: PathBuf) -> mpsc::SyncSender<File> {
     let (files, inbox) = mpsc::sync_channel(MOST);
     let _ = std::thread::Builder::new().name("trash".into()).spawn(move || {
+        let rest = |span| {
+            BACKLOG.freed(0);
+            std::thread::sleep(span);
+        };
         for file in inbox {
-            if let Err(error) = cut(&folder, &file, std::thread::sleep) {
+            if let Err(error) = cut(&folder, &file, rest) {
                 tracing::warn!(folder = %folder.display(), %error, "a removed file is freed at once");
             }
+            drop(file);
+            BACKLOG.freed(1);
         }
     });
     files
