@@ -18,6 +18,7 @@ use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use stdx::Planted;
+use wire::resp::Reply;
 
 /// So long it waits for a keyspace without a word.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -60,7 +61,7 @@ enum Verb {
 
 pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if let Some(Verb::Verify { dir }) = &args.verb {
-        if !dir.join(manifest::NAME).exists() {
+        if !dir.join(manifest::NAME).is_file() {
             complete(dir)?;
         }
         for dir in parts(dir)? {
@@ -78,7 +79,21 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if !args.all {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
+    left_out(&mut client);
     all(args, &keyspaces(&mut client)?, dir)
+}
+
+/// "All" are keyspaces. What the catalog holds beside them is named, if this user may see it.
+fn left_out(client: &mut Client) {
+    for (what, ask, always) in
+        [("functions", ["FUNCTION", "LIST"], 0), ("users", ["ACL", "USERS"], 1)]
+    {
+        if matches!(client.ask(&ask), Ok(Reply::Array(all)) if all.len() > always) {
+            out::line(format_args!(
+                "the cluster has {what}, which no backup holds: see docs/backup.md"
+            ));
+        }
+    }
 }
 
 /// One that fails does not keep the others from their backups.
@@ -196,7 +211,7 @@ fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(),
     // Of an earlier run it is 0: whether that was of this very log is seen when it is added to.
     let mut reached = vec![0; names.len()];
     for ((name, dir), reached) in folders(names, dir).zip(&mut reached) {
-        if !dir.join(manifest::NAME).exists() {
+        if !dir.join(manifest::NAME).is_file() {
             *reached = take(source, name, &dir).and_then(|()| position(&dir))?;
         }
     }
@@ -223,7 +238,7 @@ fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(),
 }
 
 fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failure> {
-    if dir.join(manifest::NAME).exists() {
+    if dir.join(manifest::NAME).is_file() {
         return add(source, keyspace, dir, 0);
     }
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());

@@ -161,8 +161,7 @@ impl Client {
     pub(crate) fn answer(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
         let address = self.address.clone();
         let failed = |e: std::io::Error| format!("lost the connection to {address}: {e}");
-        let mut args = Args::default();
-        words.iter().for_each(|word| args.push(word));
+        let args: Args = words.iter().copied().collect();
         let mut bytes = Vec::new();
         args.encode_resp(&mut bytes);
         self.stream.write_all(&bytes).map_err(failed)?;

@@ -48,7 +48,7 @@ pub(crate) fn contract_of(client: &mut Client, keyspace: &str) -> Result<String,
 /// The backup in `dir`, or those in its folders.
 pub(crate) fn parts(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
-    if dir.join(manifest::NAME).exists() {
+    if dir.join(manifest::NAME).is_file() {
         return Ok(vec![dir.to_owned()]);
     }
     let entries = std::fs::read_dir(dir).map_err(failed)?;

@@ -296,3 +296,22 @@ fn a_keyspace_that_nobody_writes_is_backed_up_night_after_night() {
     let (done, said) = atoll(&["backup", "verify", dir.to_str().expect("a path")]);
     assert!(done, "{said}");
 }
+
+/// To restore the longest value seemed to hang, and a folder of that name was taken for the file.
+#[test]
+fn all_takes_odd_keyspaces_and_says_what_it_leaves_out() {
+    let (_guard, dir) = folder();
+    let (mut old, long) = (Cluster::start(""), "v".repeat(16 << 20));
+    let mut client = old.client(1);
+    assert_eq!(client.text("KEYSPACE CREATE MANIFEST"), "OK");
+    assert_eq!(client.text(&format!("SET MANIFEST:long {long}")), "OK");
+    assert_eq!(client.text("ACL SETUSER shop on nopass"), "OK");
+    let addr = old.client_address(1).to_string();
+    let (done, said) = atoll(&["backup", "--addr", &addr, "--all", dir.to_str().expect("a path")]);
+    assert!(done && said.contains("has users") && !said.contains("has functions"), "{said}");
+    old.terminate();
+    let new = Cluster::start("");
+    let (done, said) = restore(&new, 1, &dir, &[]);
+    assert!(done, "{said}");
+    assert!(new.client(1).text("GET MANIFEST:long") == long);
+}
