@@ -448,6 +448,11 @@ impl Db {
         self.sum.planted = planted;
     }
 
+    /// Flips a bit of an entry in memory without the sum's knowing, for tests.
+    pub fn spoil(&mut self, key: &[u8]) {
+        self.table.change(key, |kept| kept.entry.version ^= 1 << 20);
+    }
+
     /// The bug that a test plants, if any.
     pub fn planted(&self) -> Planted {
         self.sum.planted

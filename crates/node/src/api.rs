@@ -119,7 +119,7 @@ pub enum Event {
         /// The keyspace, or `catalog`.
         keyspace: String,
     },
-    /// A replica was deleted here: its keyspace has moved to other nodes.
+    /// A replica was deleted here: its keyspace has moved to other nodes, or was dropped.
     ReplicaDeleted {
         /// The keyspace.
         keyspace: String,
@@ -160,6 +160,11 @@ pub enum Event {
         keyspace: String,
         /// Where it was seen.
         index: u64,
+    },
+    /// The same, because an operator says so (`ATOLL REBUILD`).
+    Distrusted {
+        /// The keyspace, or `catalog`.
+        keyspace: String,
     },
     /// A replica that had diverged has the leader's state again.
     Rebuilt {

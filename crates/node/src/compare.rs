@@ -8,10 +8,12 @@
 //! acknowledges, since its log is not in doubt. It fetches the state from the leader as a backup does
 //! (`backup`), applies what its own log holds after that, and is a replica as any again. If more is written
 //! meanwhile than its memory may hold, it takes no more, and catches up afterwards. If no sum has a
-//! majority, nobody is believed: an event says so, and the operator decides. A witness has no sum, and does not count.
+//! majority, nobody is believed: an event says so, and the operator names the replica that is to be rebuilt. A witness
+//! has no sum, and does not count.
 //!
 //! Meanwhile a scan in slices, of some groups in each period, compares the sum with the entries themselves, so that a
-//! sum that is wrong, or entries that changed under it, do not stay hidden.
+//! sum that is wrong, or entries that changed under it, do not stay hidden. Whoever finds that makes the sum anew and
+//! tells the leader, who would not ask again while nothing is written.
 
 use crate::api::Event;
 use crate::backup::Export;
@@ -22,6 +24,7 @@ use crate::machine::Machine;
 use crate::message::{Content, GroupId};
 use crate::proposal::{Operation, Outcome, Session};
 use crate::state::{Node, Timer};
+use crate::throttle::REBUILD;
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
 use raft::Raft;
@@ -43,6 +46,8 @@ pub(crate) struct Compared {
     pub(crate) sums: BTreeMap<NodeId, u64>,
     /// As a follower: compare once the state is at this index, and tell this node.
     pub(crate) due: Option<(u64, NodeId)>,
+    /// Its sum was made anew since it was last asked for.
+    is_revised: bool,
     /// This replica is not what a majority is.
     pub(crate) quarantined: bool,
     /// The state that it will have instead.
@@ -77,8 +82,9 @@ impl Node {
         // Only those of which something is new since all replicas were equal.
         for id in core::mem::take(&mut self.census.unsettled) {
             self.ask_for_sums(id, out);
+            self.tell_revised(id, out);
             self.rebuild(now, id, out); // In quarantine, and refused the last time.
-            let open = |group: &Group| group.is_quarantined() || group.compares();
+            let open = |it: &Group| it.is_quarantined() || it.compares() || it.compared.is_revised;
             if self.groups.get(&id).is_some_and(|group| open(group)) {
                 self.census.unsettled.insert(id);
             }
@@ -100,7 +106,19 @@ impl Node {
         if keys.db.check_sum(SLICE) == Some(false) {
             let keyspace = group.info.keyspace.name.clone();
             Node::event(out, Event::SumWrong { keyspace });
+            group.compared.is_revised = !self.config.planted.is(Mutant::KeepNewSum);
+            self.census.unsettled.insert(id);
         }
+    }
+
+    /// A follower says its sum unasked. If the leader last asked about another index, it will ask again anyway.
+    fn tell_revised(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        let group = self.groups.get(&id).filter(|it| it.compared.is_revised && self.level > 0);
+        let Some(group) = group.filter(|it| !it.raft.is_leading()) else { return };
+        let Some(leader) = group.leader_node() else { return };
+        let (index, sum) = (group.machine.applied(), group.machine.sum());
+        // Early: it speaks of committed state.
+        out.send_early(leader, self.packet(Content::Sum { group: id, index, sum }));
     }
 
     fn ask_for_sums(&mut self, id: GroupId, out: &mut Effects<Node>) {
@@ -113,7 +131,7 @@ impl Node {
         if !group.compares() {
             return; // Nothing has changed since all were equal.
         }
-        group.compared.index = index;
+        (group.compared.index, group.compared.is_revised) = (index, false);
         group.compared.sums = [(me, group.machine.sum())].into();
         let members: Vec<NodeId> = group.full_nodes().collect();
         for node in members.into_iter().filter(|node| *node != me) {
@@ -145,6 +163,7 @@ impl Node {
         }
         group.compared.due = None;
         if group.machine.applied() == index {
+            group.compared.is_revised = false;
             let sum = group.machine.sum();
             let content = Content::Sum { group: id, index, sum };
             out.send_early(from, self.packet(content)); // Early: it speaks of committed state.
@@ -167,6 +186,7 @@ impl Node {
             return;
         }
         group.compared.sums.insert(from, sum);
+        self.census.unsettled.insert(id); // It may have come unasked.
         let sums = group.compared.sums.clone();
         let has = |sum: u64| sums.values().filter(|other| **other == sum).count();
         let keyspace = group.info.keyspace.name.clone();
@@ -206,6 +226,43 @@ impl Node {
         index: u64,
         out: &mut Effects<Node>,
     ) {
+        self.set_aside(now, id, |keyspace| Event::Diverged { keyspace, index }, out);
+    }
+
+    /// An operator says that this replica is wrong. It must follow a leader, whose state it takes.
+    pub(crate) fn distrust(
+        &mut self,
+        now: Now,
+        (id, name): (GroupId, &str),
+        out: &mut Effects<Node>,
+    ) -> Result<(), String> {
+        let me = self.identity.node;
+        let served = self.groups.get(&id).filter(|_| !self.halted(id));
+        let Some(group) = served.filter(|group| !group.info.is_witness()) else {
+            return Err(format!("ERR node {me} holds no state of {name}: ask a node that does"));
+        };
+        match group.leader_node() {
+            None => return Err(format!("TRYAGAIN node {me} knows no leader of {name}")),
+            Some(leader) if leader == me => {
+                return Err(format!(
+                    "ERR node {me} leads {name}: let a replica that is right lead"
+                ));
+            }
+            Some(leader) if group.full_nodes().all(|node| node != leader) => {
+                return Err(format!("TRYAGAIN a witness leads {name}"));
+            }
+            Some(_) => self.set_aside(now, id, |keyspace| Event::Distrusted { keyspace }, out),
+        }
+        Ok(())
+    }
+
+    fn set_aside(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        why: impl FnOnce(String) -> Event,
+        out: &mut Effects<Node>,
+    ) {
         // Nobody is to get this state, not a client, a follower, or a start that finds it as a snapshot.
         self.end_view(id);
         // Its log is whole, only its state is not: another may lead at once.
@@ -213,8 +270,7 @@ impl Node {
         let Some(group) = self.groups.get_mut(&id) else { return };
         self.census.unsettled.insert(id);
         if !core::mem::replace(&mut group.compared.quarantined, true) {
-            let keyspace = group.info.keyspace.name.clone();
-            Node::event(out, Event::Diverged { keyspace, index });
+            Node::event(out, why(group.info.keyspace.name.clone()));
         }
         self.rebuild(now, id, out);
     }
@@ -234,7 +290,8 @@ impl Node {
     }
 
     fn rebuild_request(&mut self, now: Now, id: GroupId, export: Export, out: &mut Effects<Node>) {
-        let owner = Owner::Rebuild(id);
+        let rebuild = self.groups[&id].compared.rebuild.as_ref().expect("it asks");
+        let owner = Owner::Rebuild(id, rebuild.backup);
         self.request(now, id, (owner, false, Operation::Export(export)), out);
     }
 
@@ -242,7 +299,7 @@ impl Node {
     pub(crate) fn rebuild_step(
         &mut self,
         now: Now,
-        id: GroupId,
+        (id, backup): (GroupId, u64),
         outcome: &Outcome,
         out: &mut Effects<Node>,
     ) {
@@ -250,8 +307,8 @@ impl Node {
         let (db, planted) = (self.empty_db(&info), self.config.planted);
         let Some(group) = self.groups.get_mut(&id) else { return };
         let Some(rebuild) = &mut group.compared.rebuild else { return };
-        if rebuild.stage != Stage::Asked {
-            return; // The answer to its last word, that the leader may drop its view.
+        if rebuild.backup != backup || rebuild.stage != Stage::Asked {
+            return; // Of an earlier attempt; or the answer to its last word, that the leader may drop its view.
         }
         let piece = match outcome {
             Outcome::Done(replies) => replies.first().and_then(piece),
@@ -264,16 +321,16 @@ impl Node {
             }
             Some(last)
         });
-        let backup = rebuild.backup;
         match taken {
             None if rebuild.machine.is_some() && is_being_read(outcome) => {
                 let export = Export::Chunk { backup, seq: rebuild.seq };
                 self.rebuild_request(now, id, export, out);
             }
             // Refused, or unreadable: it begins anew after a period.
-            None => self.sweep.discard(group.compared.give_up()),
+            None => self.give_up_rebuild(id, out),
             Some(false) => {
                 rebuild.stage = Stage::Taken;
+                self.sent(now, piece.map_or(0, |(chunk, _)| chunk.len()));
                 self.hold_log(id);
                 self.fetch_next(now, id, out);
             }
@@ -285,7 +342,18 @@ impl Node {
         }
     }
 
-    /// Asks for the next chunk, if one is due and the engine has room for it.
+    /// Fetches no more. Until the leader drops its view, it gives no other: not to the next attempt, nor to a follower.
+    pub(crate) fn give_up_rebuild(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        let rebuild = self.groups.get_mut(&id).and_then(|group| group.compared.rebuild.take());
+        let Some(rebuild) = rebuild else { return };
+        self.sweep.discard(rebuild.machine);
+        let own =
+            self.gateway.ops.iter().find(|(_, op)| op.owner == Owner::Rebuild(id, rebuild.backup));
+        own.map(|(number, _)| *number).and_then(|number| self.forget(number));
+        self.abandon((id, rebuild.backup), out);
+    }
+
+    /// Asks for the next chunk, if one is due, the engine has room for it, and `transfer-rate` allows it.
     pub(crate) fn fetch_next(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let (limit, planted) = (self.cache_limit(), self.config.planted);
         let Some(group) = self.groups.get_mut(&id) else { return };
@@ -294,6 +362,11 @@ impl Node {
         if rebuild.stage != Stage::Taken || is_behind && !planted.is(Mutant::RebuildOutrunsEngine) {
             return;
         }
+        if self.must_wait(now, id, (REBUILD, 0, 0)) {
+            return;
+        }
+        let group = self.groups.get_mut(&id).expect("just seen");
+        let rebuild = group.compared.rebuild.as_mut().expect("just seen");
         (rebuild.seq, rebuild.stage) = (rebuild.seq + 1, Stage::Asked);
         let export = Export::Chunk { backup: rebuild.backup, seq: rebuild.seq };
         self.rebuild_request(now, id, export, out);
@@ -319,11 +392,12 @@ impl Node {
         self.sweep.discard([core::mem::replace(&mut group.machine, rebuilt)]);
         self.sweep.unstage(group.staging.take());
         group.applied_term = term;
-        let later = |entry: &&raft::Entry| entry.index > index && entry.index <= commit;
+        let after = index + u64::from(self.config.planted.is(Mutant::RebuildSkipsEntry));
+        let later = |entry: &&raft::Entry| entry.index > after && entry.index <= commit;
         group.queue = Queue::from(group.raft.entries().filter(later).cloned().collect::<Vec<_>>());
         (group.paused, group.view) = (None, None);
         group.reads.values_mut().for_each(|read| read.loading = None);
-        group.compared.quarantined = false;
+        (group.compared.quarantined, group.compared.is_revised) = (false, false);
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
         self.weigh(id);
@@ -376,15 +450,15 @@ impl Group {
 
     /// Whether this replica leads, and has yet to see that all hold what it holds.
     fn compares(&self) -> bool {
-        let Compared { sums, index, .. } = &self.compared;
-        let all = sums.len() == self.full_nodes().count();
+        let Compared { sums, index, is_revised, .. } = &self.compared;
+        let all = sums.len() == self.full_nodes().count() && !is_revised;
         let equal = sums.values().all(|sum| Some(sum) == sums.values().next());
         let serves = self.raft.is_leading() && !self.info.is_witness();
         serves && !(*index == self.machine.applied() && all && equal)
     }
 
     /// Whether this replica must not be read from.
-    pub(crate) fn is_quarantined(&self) -> bool {
+    pub fn is_quarantined(&self) -> bool {
         self.compared.quarantined
     }
 }

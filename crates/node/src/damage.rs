@@ -4,14 +4,21 @@
 //! What such a replica would apply, every other replica may apply differently, so it applies nothing more. Which
 //! of its copies is wrong (in memory, in the log) it cannot tell: it counts as lost, like one whose records are
 //! damaged, and stays so after a restart. The group goes on without it.
+//!
+//! Damage stays in the log until that is released, and each start finds it again. It touches only replicas that can
+//! have had records there: not the one that was made in the place of the lost one, nor any that came later.
 
 use crate::api::Event;
-use crate::catalog::CATALOG_GROUP;
+use crate::catalog::{CATALOG_GROUP, Catalog};
+use crate::machine::Machine;
 use crate::message::{GroupId, Lost, Replica, tag};
 use crate::proposal::Outcome;
+use crate::quorum::is_leaderless;
 use crate::state::{Node, Timer};
+use alloc::collections::BTreeMap;
 use protocol::Effects;
-use stdx::{NodeId, Now};
+use raft::Kind;
+use stdx::{Mutant, NodeId, Now, Position};
 use storage::GroupMask;
 
 impl Node {
@@ -76,11 +83,46 @@ impl Node {
         self.damaged.keys().any(|id| groups.covers(tag(*id)))
     }
 
-    /// Where this start's damage may have touched a group.
-    pub(crate) fn suspected(&self, id: GroupId) -> Option<String> {
-        let hit = self.suspect.iter().find(|damage| damage.groups.covers(tag(id)));
+    /// Where this start's damage may have touched a replica whose records begin at `since`.
+    pub(crate) fn suspected(&self, id: GroupId, since: Position) -> Option<String> {
+        let blames_all = self.config.planted.is(Mutant::DamageOutlivesReplica);
+        let mut later = self.suspect.iter().filter(|it| it.positions.end > since || blames_all);
+        let hit = later.find(|damage| damage.groups.covers(tag(id)));
         let orphan = || self.orphans.contains(&id).then(|| "a record that is missing".into());
         hit.map(|d| format!("{} offset {}", d.file, d.offset)).or_else(orphan)
+    }
+
+    /// For each group the newest replica that an earlier life may have created here. The entry of the catalog that
+    /// calls for one stands in the log before its record, and a node whose catalog is damaged does not start.
+    pub(crate) fn foreseen_replicas(&self) -> BTreeMap<GroupId, NodeId> {
+        let mut newest = BTreeMap::new();
+        let Some(catalog) = self.groups.get(&CATALOG_GROUP) else { return newest };
+        if self.suspect.is_empty() && self.orphans.is_empty() {
+            return newest;
+        }
+        let (me, planted) = (self.identity.node, self.config.planted);
+        let mut look = |machine: &Machine| {
+            for (keyspace, it) in machine.as_catalog().into_iter().flat_map(Catalog::partitions) {
+                let is_everywhere = is_leaderless(keyspace.contract.replication);
+                let replica = if is_everywhere { Some(me) } else { it.replica_on(me) };
+                newest.extend(replica.map(|replica| (it.group, replica)));
+            }
+        };
+        let mut machine = catalog.machine.clone();
+        look(&machine);
+        // Whether they are committed is not known yet. After each: a later one may take back what an earlier one said.
+        let entries = catalog.raft.entries().filter(|it| it.index > catalog.machine.applied());
+        for entry in entries.filter(|_| !planted.is(Mutant::ForeseeSnapshotOnly)) {
+            let Kind::Command(payload) = &entry.kind else {
+                machine.skip(entry.index);
+                continue;
+            };
+            // This node will get no further either.
+            let Ok(proposal) = crate::seal::open(CATALOG_GROUP, payload, planted) else { break };
+            machine.apply(entry.index, &proposal);
+            look(&machine);
+        }
+        newest
     }
 
     /// Whether the record of a replica that is to be created may be among what is lost, and with it votes that must not
@@ -91,7 +133,8 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> bool {
         let id = info.group;
-        let Some(place) = self.suspected(id).filter(|_| !self.cleared.contains(&id)) else {
+        let is_old = self.foreseen.get(&id).is_some_and(|newest| info.replica <= *newest);
+        let Some(place) = self.suspected(id, Position(0)).filter(|_| is_old) else {
             return false;
         };
         let keyspace = info.keyspace.name.clone();

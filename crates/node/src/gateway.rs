@@ -310,8 +310,8 @@ pub(crate) enum Owner {
     Handover(String),
     /// The catalog's leader, who asks how large partitions are.
     Survey,
-    /// A replica that fetches the leader's state.
-    Rebuild(GroupId),
+    /// A replica that fetches the leader's state, and the name of that view.
+    Rebuild(GroupId, u64),
     /// The leader of a group that has moved.
     Move(GroupId),
     /// This node, which tells the register about itself.

@@ -139,7 +139,6 @@ impl Node {
         if !self.config.planted.is(Mutant::ForgetTombstone) {
             self.moves.gone.insert(id, info.replica);
         }
-        self.cleared.insert(id);
         Node::event(out, Event::ReplicaDeleted { keyspace: info.keyspace.name });
         reads.values().map(|read| read.asker).collect()
     }

@@ -84,6 +84,7 @@ pub(crate) fn rebuild(
         damaged: BTreeMap::new(),
         suspect: damage,
         orphans,
+        foreseen: BTreeMap::new(),
         hints: BTreeMap::new(),
         alive: Default::default(),
         liveness: Default::default(),
@@ -105,7 +106,6 @@ pub(crate) fn rebuild(
         logged,
         steps: 0,
         moves,
-        cleared: BTreeSet::new(),
         on_disk: BTreeSet::new(),
         engine: Default::default(),
         used: 0,
@@ -170,6 +170,7 @@ impl Node {
         if self.groups.contains_key(&CATALOG_GROUP) {
             self.gateway.notified = self.catalog().notified(); // No entry need follow its snapshot.
         }
+        self.foreseen = self.foreseen_replicas();
         self.listen_on(now);
         self.place_leaders_on(now);
         self.gossip_on(now);
@@ -179,7 +180,7 @@ impl Node {
         if id == CATALOG_GROUP {
             found.info.keyspace.members = self.cluster.nodes.places();
         }
-        let place = self.suspected(id).or(found.damaged);
+        let place = self.suspected(id, found.since).or(found.damaged);
         if let Some(place) = place {
             self.damaged.insert(id, Lost { info: found.info, place });
             return;

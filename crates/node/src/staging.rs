@@ -132,6 +132,7 @@ impl Node {
 
     /// The core has accepted the staged snapshot: it becomes the state.
     pub(crate) fn install(&mut self, id: GroupId, mark: &Mark, out: &mut Effects<Node>) {
+        self.give_up_rebuild(id, out);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let staging = group.staging.take().expect("installed what was staged");
         assert_eq!(
@@ -141,7 +142,6 @@ impl Node {
         assert!(mark.index >= group.machine.applied(), "a snapshot took the state back");
         group.view = None; // A view of the state that is gone.
         self.sweep.discard([core::mem::replace(&mut group.machine, staging.loading.machine)]);
-        self.sweep.discard(group.compared.give_up());
         group.applied_term = mark.term;
         group.compared = Default::default(); // The leader's state, whatever the one before was.
         group.queue.clear();

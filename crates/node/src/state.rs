@@ -51,6 +51,8 @@ pub struct Node {
     pub(crate) suspect: Vec<Damage>,
     /// Groups that have records, but none that says that they exist.
     pub(crate) orphans: BTreeSet<GroupId>,
+    /// If something is missing: the replicas whose creation it may be ([`Node::foreseen_replicas`]).
+    pub(crate) foreseen: BTreeMap<GroupId, NodeId>,
     /// Who leads groups that have no replica here, as far as their members said.
     pub(crate) hints: BTreeMap<GroupId, NodeId>,
     /// Who is heard here, and who answers anybody.
@@ -81,8 +83,6 @@ pub struct Node {
     pub(crate) steps: u64,
     /// What is to be remembered of groups that were moved.
     pub(crate) moves: Moves,
-    /// Groups whose replica was deleted in this life: the next one cannot be among what the log did not give back.
-    pub(crate) cleared: BTreeSet<GroupId>,
     /// The groups whose tables are on disk.
     pub(crate) on_disk: BTreeSet<GroupId>,
     pub(crate) engine: crate::tables::Asked,

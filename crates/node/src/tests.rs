@@ -49,6 +49,7 @@ mod quorum_bounds;
 mod quorums;
 mod rebuilds;
 mod registers;
+mod repairs;
 mod reshard;
 mod rounds;
 mod scripts;

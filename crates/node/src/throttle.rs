@@ -1,5 +1,6 @@
 //! How fast snapshots leave this node, and keys that are copied before they change hands: so many bytes a second for
-//! all transfers together, so that one does not starve the commits that share its links and disks.
+//! all transfers together, so that one does not starve the commits that share its links and disks. A state that is
+//! fetched for a rebuild counts here, at the node that asks for it.
 //!
 //! A leaky bucket of one chunk: a chunk leaves when the time that the one before it was worth has passed. What has
 //! to wait is asked of the views later, one chunk for each follower at most, in turn.
@@ -11,6 +12,9 @@ use alloc::collections::BTreeMap;
 use core::ops::Bound::{Excluded, Unbounded};
 use protocol::Effects;
 use stdx::{Duration, Instant, Mutant, NodeId, Now};
+
+/// In the place of a follower: the rebuild of this node's replica.
+pub(crate) const REBUILD: NodeId = NodeId(u64::MAX);
 
 /// A group's follower, or the group itself.
 type To = (GroupId, NodeId);
@@ -75,6 +79,7 @@ impl Node {
             self.throttle.served = to;
             match to {
                 (group, ITSELF) => self.copy_on(now, group, out),
+                (group, REBUILD) => self.fetch_next(now, group, out),
                 (group, follower) => self.need_chunk(now, group, (follower, transfer, seq), out),
             }
         }

@@ -14,7 +14,7 @@ pub(crate) fn report(event: Event) {
             info!(keyspace, term, "no leader known");
         }
         Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
-        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted: moved"),
+        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted: moved or dropped"),
         Event::Snapshot { keyspace, index, bytes, received } => {
             info!(keyspace, index, bytes, received, "snapshot");
         }
@@ -32,13 +32,16 @@ pub(crate) fn report(event: Event) {
                 index, "this replica differs from a majority: not served, being rebuilt"
             );
         }
+        Event::Distrusted { keyspace } => {
+            warn!(keyspace, "an operator distrusts this replica: not served, being rebuilt");
+        }
         Event::Rebuilt { keyspace, index } => {
             warn!(keyspace, index, "a replica that had diverged is rebuilt from the leader");
         }
         Event::NoMajority { keyspace, index } => {
             error!(
                 keyspace,
-                index, "replicas differ and no majority agrees: restore or rebuild by hand"
+                index, "replicas differ and no majority agrees: say ATOLL REBUILD to the wrong one"
             );
         }
         Event::Outrun { keyspace, node, sent, logged } => warn!(

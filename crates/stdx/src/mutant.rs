@@ -395,6 +395,14 @@ pub enum Mutant {
     RebuildStarvesLeader,
     /// node: the entries that follow the state it fetches leave its memory as any do.
     TrimBehindRebuild,
+    /// node: a replica whose entries have changed under its sum waits to be asked, which in an idle group it never is.
+    KeepNewSum,
+    /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
+    RebuildSkipsEntry,
+    /// node: a start takes a replica for damaged by what stands in the log before it was created.
+    DamageOutlivesReplica,
+    /// node: a start knows of the replicas that it may have had by the catalog's snapshot, not by its entries.
+    ForeseeSnapshotOnly,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.
     RebuildOutrunsEngine,
     /// node: the log that was there when a transfer of a large table began counts against it.

@@ -82,12 +82,14 @@ impl Run<'_> {
             Told::PeerRefused { peer, reason } => {
                 return Err(Verdict::Unsafe(format!("node {node} refuses node {peer}: {reason}")));
             }
+            Told::Distrusted { .. } => self.counters.add("rebuilds begun", 1),
+            // Who had diverged has ended the run by saying so.
+            Told::Rebuilt { .. } => self.counters.add("replicas rebuilt", 1),
             // A node that is given times from before its pauses sees others' clocks run away.
             Told::ClockRate { .. } if self.setup.node.planted.is(Mutant::NowBeforeBatch) => {}
             // Clocks keep the bound that leases here rest on.
             Told::ClockRate { .. }
             | Told::Diverged { .. }
-            | Told::Rebuilt { .. }
             | Told::NoMajority { .. }
             | Told::SumWrong { .. } => {
                 let text = describe::told(node, event);

@@ -129,6 +129,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         {
             Ok(Meaning::Cut)
         }
+        3 if args.is(0, "ATOLL") && args.is(1, "REBUILD") => Ok(Meaning::Nothing),
         2.. if args.is(0, "SCAN") => Ok(Meaning::Scan),
         3 if args.is(0, "KEYSPACE") && args.is(1, "DROP") => {
             // Each of them has one key (`workload::keys`).

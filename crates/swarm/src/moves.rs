@@ -1,15 +1,19 @@
-//! What an operator asks: that keyspaces move to other nodes, or are led by others, whatever else goes wrong.
+//! What an operator asks: that keyspaces move to other nodes, are led by others, or have a replica rebuilt, whatever
+//! else goes wrong.
 
 use crate::plan::Request;
 use crate::setup::{Draw, Options, Profile, Workload};
 use crate::workload::args;
 use sim::Fault;
 use stdx::{Duration, NodeId, Prng};
+use wire::resp::Args;
 
 /// The operator's number among the clients; even, for who is odd may read from replicas.
 const OPERATOR: u64 = 50;
 /// Another one, so that leaders are chosen while the first waits.
 const CHOOSER: u64 = 58;
+/// And one for rebuilds. It keeps to its node while that lives, so it distrusts one replica of a group at a time.
+const DOUBTER: u64 = 60;
 
 /// Whether there is an operator who moves keyspaces: in a world with nodes to spare.
 pub(crate) fn drawn(seed: u64, options: &Options, (profile, nodes): (Profile, &mut u64)) -> bool {
@@ -20,6 +24,15 @@ pub(crate) fn drawn(seed: u64, options: &Options, (profile, nodes): (Profile, &m
         *nodes = prng.range(4, 5);
     }
     moves
+}
+
+fn names(draw: &Draw) -> &'static [&'static str] {
+    match draw.setup.workload {
+        Workload::Keyspaces => &["default", "ks0", "ks1", "ks2", "db1"],
+        // Of several partitions one may go by itself.
+        _ if draw.setup.partitions() > 1 => &["default", "default/0", "default/1"],
+        _ => &["default"],
+    }
 }
 
 /// Moves from early on to the end. A node that will stop for good is no target: nothing could ever move there.
@@ -34,12 +47,7 @@ pub(crate) fn moves(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng) -
     let nodes: Vec<NodeId> = (1..=draw.setup.world.nodes).map(NodeId).collect();
     let able: Vec<NodeId> = nodes.into_iter().filter(|node| !doomed(node)).collect();
     let lost = able.len() < draw.setup.world.nodes as usize;
-    let keyspaces: &[&str] = match draw.setup.workload {
-        Workload::Keyspaces => &["default", "ks0", "ks1", "ks2", "db1"],
-        // Of several partitions one may go by itself.
-        _ if draw.setup.partitions() > 1 => &["default", "default/0", "default/1"],
-        _ => &["default"],
-    };
+    let keyspaces = names(draw);
     let gap = Duration::from_millis(prng.range(100, 1_500));
     let mut all = Vec::new();
     let mut at = Duration::from_millis(200) + prng.span(Duration::ZERO, gap);
@@ -63,14 +71,32 @@ pub(crate) fn moves(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng) -
 }
 
 /// Leaders are chosen from early on to the end, among all nodes, whether they can lead or not.
-pub(crate) fn choices(draw: &Draw, mut prng: Prng) -> Vec<Request> {
+pub(crate) fn choices(draw: &Draw, prng: Prng) -> Vec<Request> {
+    now_and_then(draw, CHOOSER, prng, |prng| {
+        let node = prng.range(1, draw.setup.world.nodes).to_string();
+        args(&[b"KEYSPACE", b"LEADER", b"default", b"TO", node.as_bytes()])
+    })
+}
+
+/// Replicas that are right are rebuilt, those of the catalog too.
+pub(crate) fn rebuilds(draw: &Draw, prng: Prng) -> Vec<Request> {
+    now_and_then(draw, DOUBTER, prng, |prng| {
+        let name = if prng.chance(1, 4) { "catalog" } else { prng.pick::<&str>(names(draw)) };
+        args(&[b"ATOLL", b"REBUILD", name.as_bytes()])
+    })
+}
+
+fn now_and_then(
+    draw: &Draw,
+    client: u64,
+    mut prng: Prng,
+    command: impl Fn(&mut Prng) -> Args,
+) -> Vec<Request> {
     let gap = Duration::from_millis(prng.range(200, 3_000));
     let mut all = Vec::new();
     let mut at = Duration::from_millis(200) + prng.span(Duration::ZERO, gap);
     while at < draw.setup.length {
-        let node = prng.range(1, draw.setup.world.nodes).to_string();
-        let command = args(&[b"KEYSPACE", b"LEADER", b"default", b"TO", node.as_bytes()]);
-        all.push(Request { at, client: CHOOSER, db: 0, commands: vec![command] });
+        all.push(Request { at, client, db: 0, commands: vec![command(&mut prng)] });
         at += prng.span(gap / 4, gap);
     }
     all

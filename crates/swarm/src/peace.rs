@@ -7,7 +7,7 @@ use crate::setup::{Profile, Setup, Workload};
 use crate::workload::{Source, keys};
 use node::{CATALOG_GROUP, Catalog, Detector, Node};
 use std::collections::{BTreeMap, BTreeSet};
-use stdx::{NodeId, Prng};
+use stdx::{Duration, NodeId, Prng};
 
 /// In half of the clusters that can find a way around it, one link is cut for the peace: one way, or both. Not where
 /// nodes come and go: who passes packets on may leave, and a newcomer needs its own link to the catalog's leader.
@@ -44,7 +44,7 @@ impl Run<'_> {
 
     /// Waits until every group has one leader that all its members know.
     pub(crate) fn settle(&mut self) -> Result<(), Verdict> {
-        let end = self.world.now() + PEACE;
+        let end = self.world.now() + self.patience();
         while self.world.now() < end {
             self.go(self.world.now() + TICK)?;
             if self.quiet() && self.unsettled().is_none() {
@@ -52,7 +52,14 @@ impl Run<'_> {
             }
         }
         let what = self.unsettled().unwrap_or_else(|| "a client still waits".into());
-        Err(Verdict::Stuck(format!("{PEACE:?} after the last fault: {what}")))
+        Err(Verdict::Stuck(format!("{:?} after the last fault: {what}", self.patience())))
+    }
+
+    /// A node that crashed amid a rebuild has left a view at its leader. That is dropped after 30 s, and whoever was
+    /// refused meanwhile asks again within 10.
+    fn patience(&self) -> Duration {
+        let rebuilds = self.counters.get("rebuilds begun") > 0;
+        PEACE + Duration::from_secs(if rebuilds { 40 } else { 0 })
     }
 
     /// The nodes that did not stop for good: a majority, which must do without the others.
@@ -85,6 +92,9 @@ impl Run<'_> {
             for (group, replica) in core.groups() {
                 if replica.leader_node().is_none() {
                     return Some(format!("node {id} knows no leader of group {group}"));
+                }
+                if replica.is_quarantined() {
+                    return Some(format!("node {id} has not rebuilt group {group}"));
                 }
             }
             if let Some(text) = self.mistaken(id, core) {
@@ -150,7 +160,7 @@ impl Run<'_> {
         }
         // Keys of several partitions are read one after the other, perhaps over a detour.
         let keys = u32::try_from(self.other_keys().len()).expect("some thousands");
-        let end = self.world.now() + PEACE + TICK * keys;
+        let end = self.world.now() + self.patience() + TICK * keys;
         while self.world.now() < end {
             self.go(self.world.now() + TICK)?;
             if self.unanswered(first).is_none() {
@@ -179,7 +189,7 @@ impl Run<'_> {
 
     /// Every replica of a group reaches the same index, and is then equal (which the onlooker compares).
     pub(crate) fn converge(&mut self) -> Result<(), Verdict> {
-        let end = self.world.now() + PEACE;
+        let end = self.world.now() + self.patience();
         while self.world.now() < end {
             self.go(self.world.now() + TICK)?;
             if self.apart().is_none() {

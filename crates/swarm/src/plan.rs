@@ -5,7 +5,7 @@
 use crate::Workload;
 use crate::cuts::{cuts, scans};
 use crate::joins::joins;
-use crate::moves::{choices, moves};
+use crate::moves::{choices, moves, rebuilds};
 use crate::schedule;
 use crate::setup::{Draw, Options, Profile, Setup};
 use crate::workload::Source;
@@ -64,6 +64,9 @@ impl Plan {
         if draw.cuts {
             requests.extend(cuts(&draw, prng.fork(6)));
             requests.extend(scans(&draw, prng.fork(7)));
+        }
+        if options.rebuilds {
+            requests.extend(rebuilds(&draw, prng.fork(9)));
         }
         requests.sort_by_key(|request| request.at);
         Plan { seed, setup: draw.setup, faults, requests }

@@ -157,6 +157,8 @@ pub struct Options {
     pub partitions: Option<bool>,
     /// Whether each partition of `default` has a replica that is a witness; never drawn.
     pub witness_replica: bool,
+    /// Whether an operator has replicas rebuilt; never drawn.
+    pub rebuilds: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -179,6 +181,7 @@ impl Default for Options {
             cuts: None,
             partitions: None,
             witness_replica: false,
+            rebuilds: false,
             pace: None,
             witness: true,
             story: 0,

@@ -17,15 +17,18 @@ pub(super) enum Worlds {
     Witnesses,
     /// What no seed draws: keys in bulk, in every fourth seed collections; in every fifteenth, messages are damaged.
     Large,
+    /// An operator has replicas rebuilt; every third seed is as `Members`.
+    Rebuilds,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 4] = [
+    const NAMED: [(Worlds, &str); 5] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
+        (Worlds::Rebuilds, "--rebuilds"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -44,13 +47,15 @@ impl Worlds {
             return Options { workload: Some(workload), profile, ..Options::default() };
         }
         let witness_replica = self == Worlds::Witnesses;
-        let always =
-            (self == Worlds::Members || witness_replica && seed.is_multiple_of(2)).then_some(true);
+        let rebuilds = self == Worlds::Rebuilds;
+        let some = witness_replica && seed.is_multiple_of(2) || rebuilds && seed.is_multiple_of(3);
+        let always = (self == Worlds::Members || some).then_some(true);
         Options {
             moves: always,
             joins: always,
             cuts: always,
             witness_replica,
+            rebuilds,
             ..Options::default()
         }
     }
@@ -68,6 +73,7 @@ impl Worlds {
                 [&REQUIRED[..], &MEMBERS, &["elections won by a witness"]].concat()
             }
             Worlds::Large => [&REQUIRED[..], &["damaged messages dropped"]].concat(),
+            Worlds::Rebuilds => [&REQUIRED[..], &MEMBERS, &["replicas rebuilt"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }
     }

@@ -13,6 +13,7 @@ mod majority;
 mod moving;
 mod put_back;
 mod quorums;
+mod rebuild;
 mod restart;
 mod tls;
 mod waiting;

@@ -2,6 +2,8 @@
 //! one chunk is in flight and memory is bounded by it. Stock clients may say it too.
 //!
 //! A connection makes one backup at a time; when it closes, the backup is over and its view is freed.
+//!
+//! And ATOLL REBUILD, by which a replica takes such a backup for itself.
 
 use super::What;
 use super::pump::Known;
@@ -23,7 +25,7 @@ const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000>
                      BACKUP HOLD keyspace milliseconds | \
                      RESTORE CREATE keyspace [clause ...] | RESTORE STATUS keyspace | \
                      RESTORE CHUNK keyspace backup seq time part [part ...] | \
-                     RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace";
+                     RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace | REBUILD keyspace";
 
 fn number(args: &Args, at: usize) -> Result<u64, Reply> {
     let text = args.try_get(at).and_then(|arg| core::str::from_utf8(arg).ok());
@@ -48,6 +50,7 @@ impl Node {
         match args.try_get(1).unwrap_or_default().to_ascii_lowercase().as_slice() {
             b"session" => return self.session_command(id, &args),
             b"evidence" => return self.evidence_command(id, &args),
+            b"rebuild" if args.len() == 3 => return self.rebuild_command(now, id, args, out),
             b"beaten" => return self.beaten_command(now, id, args, out),
             _ => {}
         }
@@ -84,29 +87,68 @@ impl Node {
         }
         let name = String::from_utf8_lossy(args.get(3)).into_owned();
         let opens = !backs_up && args.is(2, "open");
-        let group = match self.catalog().named(&name) {
-            Some((keyspace, partition)) if keyspace.active => match partition {
-                Some(partition) => partition.group,
-                None if opens => CATALOG_GROUP,
-                None => {
-                    let count = keyspace.partitions.len();
-                    let text = format!("ERR keyspace {name} has {count} partitions: say {name}/0");
-                    return Err(Reply::err(text));
-                }
-            },
-            _ => {
-                if core::mem::take(&mut self.conn(id).fresh) {
-                    return Err(Reply::err(format!("ERR no such keyspace: {name}")));
-                }
-                self.refresh(now, id, args, out); // This node's catalog may be behind.
-                return Ok(());
-            }
+        let Some(group) = self.group_named(&name, opens)? else {
+            return self.look_again(now, id, (&name, args), out);
         };
         if backs_up {
             self.backup_step(now, id, (group, &name), args, out)
         } else {
             self.restore_step(now, id, (group, name), &args, out)
         }
+    }
+
+    /// The group of a partition, if this node knows it. Of a keyspace with several: the catalog's, if `as_a_whole`.
+    fn group_named(&self, name: &str, as_a_whole: bool) -> Result<Option<GroupId>, Reply> {
+        match self.catalog().named(name).filter(|(keyspace, _)| keyspace.active) {
+            None => Ok(None),
+            Some((_, Some(partition))) => Ok(Some(partition.group)),
+            Some(_) if as_a_whole => Ok(Some(CATALOG_GROUP)),
+            Some((keyspace, None)) => {
+                let count = keyspace.partitions.len();
+                Err(Reply::err(format!("ERR keyspace {name} has {count} partitions: say {name}/0")))
+            }
+        }
+    }
+
+    /// A name is not known, but this node's catalog may be behind.
+    fn look_again(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        (name, args): (&str, Args),
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
+        if core::mem::take(&mut self.conn(id).fresh) {
+            return Err(Reply::err(format!("ERR no such keyspace: {name}")));
+        }
+        self.refresh(now, id, args, out);
+        Ok(())
+    }
+
+    /// Of this node's replica alone; answered when the rebuild has begun.
+    fn rebuild_command(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        args: Args,
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
+        if let Some(early) = self.too_early(Some((1, "a rebuild"))) {
+            return self.refresh_or(now, id, args, early, out);
+        }
+        let name = String::from_utf8_lossy(args.get(2)).into_owned();
+        let own = (name == "catalog").then_some(CATALOG_GROUP);
+        let Some(group) = own.or(self.group_named(&name, false)?) else {
+            return self.look_again(now, id, (&name, args), out);
+        };
+        if self.quorums.holds(group) {
+            return Err(Reply::err(format!(
+                "ERR {name} is over quorums: it has no leader to copy"
+            )));
+        }
+        self.distrust(now, (group, &name), out).map_err(Reply::err)?;
+        self.conn(id).reply(&Reply::ok());
+        Ok(())
     }
 
     fn backup_step(

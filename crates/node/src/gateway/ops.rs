@@ -327,7 +327,7 @@ impl Node {
                 }
                 self.part_done(now, conn, part, outcome, out);
             }
-            Owner::Rebuild(group) => self.rebuild_step(now, group, &outcome, out),
+            Owner::Rebuild(id, backup) => self.rebuild_step(now, (id, backup), &outcome, out),
             Owner::Move(_) | Owner::Register | Owner::Steward => {} // Seen in the catalog.
             Owner::Nobody => {}
             Owner::Survey => self.surveyed(now, number, &outcome, out),

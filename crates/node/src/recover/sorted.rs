@@ -61,7 +61,7 @@ impl Outline {
 pub(super) struct Found {
     pub(super) info: Replica,
     /// Records before this are of a replica that was deleted.
-    since: Position,
+    pub(super) since: Position,
     /// Where the last snapshot with a mark stands, and where the last of all begins: no other is loaded.
     marked: Range<Position>,
     begun: Position,
@@ -221,7 +221,10 @@ fn named(records: &[(Position, Record)]) -> (BTreeMap<GroupId, Found>, Moves) {
     let mut moves = Moves::default();
     for (at, record) in records {
         let (named, lost, since) = match record {
-            Record::Base { replicas, lost, .. } => (replicas.as_slice(), lost.as_slice(), oldest),
+            // Not since `oldest`: what is damaged before that may be theirs.
+            Record::Base { replicas, lost, .. } => {
+                (replicas.as_slice(), lost.as_slice(), Position(0))
+            }
             Record::Created(info) => (core::slice::from_ref(&**info), &[][..], *at),
             Record::Moves(newest) => {
                 found.retain(|id, found| !newest.is_gone(*id, found.info.replica));

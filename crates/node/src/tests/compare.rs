@@ -5,6 +5,7 @@ use crate::compare::PERIOD;
 use crate::message::Content;
 use crate::proposal::Operation;
 use crate::{CATALOG_GROUP, Config, DEFAULT_GROUP, Event, GroupId, Machine};
+use protocol::Host;
 use stdx::{Mutant, NodeId, Planted};
 
 fn plant(on: u64, mutant: Mutant) -> impl Fn(u64) -> Config {
@@ -194,6 +195,107 @@ fn a_replica_that_comes_back_different_is_found_in_an_idle_group() {
     trio.period();
     trio.period();
     assert_eq!((trio.told(n, DIVERGED), trio.told(n, REBUILT)), (1, 1));
+}
+
+impl Trio {
+    /// Replicas that were found equal, and that nobody writes to.
+    fn found_equal(planted: Planted) -> Trio {
+        let mut trio = Trio::with(256 << 10, |n| Config { planted, misses: (0, 1), ..config(n) });
+        writes(&mut trio, 40);
+        (0..3).for_each(|_| trio.period());
+        trio
+    }
+
+    /// A bit of a key flips in the memory of `n`.
+    fn spoil(&mut self, n: usize, key: &str) {
+        let (host, log) = self.nodes.remove(n);
+        let (durable, mut core) = (host.durable(), host.into_core());
+        let group = core.groups.get_mut(&DEFAULT_GROUP).unwrap();
+        group.machine.keys_mut().unwrap().db.spoil(key.as_bytes());
+        let host = Host::new(NodeId(n as u64 + 1), core, durable, 1024, Planted::NONE);
+        self.nodes.insert(n, (host, log));
+        assert!(!self.are_equal());
+    }
+
+    fn are_equal(&self) -> bool {
+        let digest = |n| self.machine(n, DEFAULT_GROUP).digest();
+        digest(0) == digest(1) && digest(1) == digest(2)
+    }
+}
+
+/// On the real binary such a replica said that its sum was wrong, and went on serving.
+#[test]
+fn a_bit_that_flips_in_an_idle_group_is_mended() {
+    for planted in [Planted::NONE, Planted::one(Mutant::KeepNewSum)] {
+        for whose in [Trio::leader, Trio::follower] {
+            let mut trio = Trio::found_equal(planted);
+            let n = whose(&trio, DEFAULT_GROUP);
+            trio.spoil(n, "k39");
+            (0..2).for_each(|_| trio.period());
+            let is_mended = trio.told(n, REBUILT) == 1 && trio.are_equal();
+            assert_eq!(is_mended, planted == Planted::NONE, "{:?}", trio.events);
+        }
+    }
+}
+
+#[test]
+fn it_is_mended_whichever_word_is_lost_and_then_all_are_silent_again() {
+    let sums = |it: &Content| matches!(it, Content::Sum { .. });
+    let verdicts = |it: &Content| matches!(it, Content::Diverged { .. });
+    for loses in [sums, verdicts] {
+        let mut trio = Trio::found_equal(Planted::NONE);
+        let n = trio.follower(DEFAULT_GROUP);
+        trio.spoil(n, "k39");
+        trio.loses = loses;
+        (0..3).for_each(|_| trio.period());
+        assert_eq!(trio.told(n, DIVERGED), 0);
+        trio.loses = |_| false;
+        (0..4).for_each(|_| trio.period());
+        assert!(trio.told(n, REBUILT) == 1 && trio.are_equal());
+        assert!(trio.nodes.iter().all(|(host, _)| host.core().census.unsettled.is_empty()));
+    }
+}
+
+#[test]
+fn where_no_majority_agrees_the_operator_names_the_wrong_one() {
+    let mut trio = Trio::found_equal(Planted::NONE);
+    let (leader, n) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+    let third = 3 - leader - n;
+    trio.spoil(n, "k39");
+    trio.spoil(third, "k38");
+    trio.loses = |it| matches!(it, Content::Diverged { .. });
+    trio.period();
+    trio.loses = |_| false;
+    (0..2).for_each(|_| trio.period());
+    assert!(trio.told(leader, |event| matches!(event, Event::NoMajority { .. })) > 0);
+    assert_eq!([n, third].map(|it| trio.told(it, REBUILT)), [0, 0]);
+    assert_eq!(trio.run(n, 1, &["ATOLL REBUILD default"]), "+OK");
+    (0..2).for_each(|_| trio.period());
+    assert_eq!([n, third].map(|it| trio.told(it, DIVERGED)), [0, 1], "then two agree");
+    assert!(trio.are_equal());
+}
+
+#[test]
+fn only_a_replica_with_somebody_to_copy_is_rebuilt() {
+    let mut trio = Trio::found_equal(Planted::NONE);
+    let (leader, n) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE two PARTITIONS 2"]), "+OK");
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE one REPLICATION raft N=1"]), "+OK");
+    let rebuild = |trio: &mut Trio, n, name| trio.run(n, 1, &[&format!("ATOLL REBUILD {name}")]);
+    assert!(rebuild(&mut trio, leader, "default").ends_with("let a replica that is right lead"));
+    assert_eq!(rebuild(&mut trio, n, "none"), "-ERR no such keyspace: none");
+    assert!(rebuild(&mut trio, n, "two").ends_with("say two/0"));
+    trio.turns(1_000);
+    for n in 0..3 {
+        let said = rebuild(&mut trio, n, "one");
+        assert!(said.starts_with("-ERR node"), "{said}");
+    }
+    let began = |event: &Event| matches!(event, Event::Distrusted { .. });
+    assert!((0..3).all(|n| trio.told(n, began) == 0));
+    let n = trio.follower(CATALOG_GROUP);
+    assert_eq!(rebuild(&mut trio, n, "catalog"), "+OK");
+    trio.turns(100);
+    assert_eq!((trio.told(n, began), trio.told(n, REBUILT)), (1, 1));
 }
 
 /// What is wrong must not become what a restart brings back.

@@ -67,9 +67,14 @@ fn a_wait_for_the_catalog_has_its_deadline() {
     assert!(refused, "{:?}", trio.replies);
 }
 
-/// The only record that says that a replica exists is damaged; its votes and entries are not.
 #[test]
 fn a_replica_whose_creation_is_damaged_is_not_created_again() {
+    assert!(!is_created_again(Planted::NONE));
+    assert!(is_created_again(Planted::one(stdx::Mutant::ForeseeSnapshotOnly)));
+}
+
+/// The only record that says that a replica exists is damaged; its votes and entries are not.
+fn is_created_again(planted: Planted) -> bool {
     let mut trio = Trio::with(64 << 10, small(1 << 20));
     assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
     for _ in 0..50 {
@@ -96,7 +101,8 @@ fn a_replica_whose_creation_is_damaged_is_not_created_again() {
     disk.inject(Fault::BitFlip { file, bit: (at * 8) as u64 });
     let now = Now { mono: Instant(trio.now), wall: WallClock(1_000_000), ..Now::default() };
     let log = LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() };
-    let opened = crate::open(disk, log, small(1 << 20)(n as u64 + 1), now, Prng::new(7)).unwrap();
+    let config = Config { planted, ..small(1 << 20)(n as u64 + 1) };
+    let opened = crate::open(disk, log, config, now, Prng::new(7)).unwrap();
     assert!(!opened.events.is_empty(), "the operator is told");
     trio.nodes.insert(n, (opened.host, opened.log));
     trio.mail.clear();
@@ -104,9 +110,10 @@ fn a_replica_whose_creation_is_damaged_is_not_created_again() {
         trio.turn();
     }
     let core = trio.nodes[n].0.core();
-    assert!(core.group(2).is_none(), "a replica without its past");
-    assert!(core.damaged.contains_key(&2));
+    let is_created = core.group(2).is_some();
+    assert_eq!(core.damaged.contains_key(&2), !is_created);
     assert_eq!(trio.run((n + 1) % 3, 1, &["GET user:1"]), "$1 x");
+    is_created
 }
 
 /// One key falls due per millisecond, as in any cache of sessions.

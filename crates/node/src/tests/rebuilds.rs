@@ -3,7 +3,9 @@
 
 use super::hostile::small;
 use super::*;
+use crate::gateway::Owner;
 use crate::message::Content;
+use crate::proposal::Outcome;
 use crate::{DEFAULT_GROUP, Event, LEVEL};
 use stdx::Mutant;
 
@@ -55,15 +57,15 @@ impl Trio {
 #[test]
 fn a_busy_table_on_disk_is_rebuilt_in_the_memory_that_there_is() {
     let (mut trio, leader, follower) = Trio::rebuilding(Planted::NONE);
-    let most = trio.writes_during_a_rebuild(leader, follower, 5);
+    let most = trio.writes_during_a_rebuild(leader, follower, 25);
     assert!(trio.was_rebuilt(follower) && most.iter().all(|it| *it < ROOM), "{most:?} bytes");
     trio.agrees(follower, leader);
     assert!(!trio.received(follower), "what it did not take was spooled");
 
     let (mut trio, leader, follower) = Trio::rebuilding(Planted::one(Mutant::HoldWholeBackup));
-    assert!(trio.writes_during_a_rebuild(leader, follower, 5)[0] > 2 * ROOM);
+    assert!(trio.writes_during_a_rebuild(leader, follower, 25)[0] > 2 * ROOM);
     let (mut trio, leader, follower) = Trio::rebuilding(Planted::one(Mutant::RebuildTakesAll));
-    assert!(trio.writes_during_a_rebuild(leader, follower, 5)[1] > 2 * ROOM);
+    assert!(trio.writes_during_a_rebuild(leader, follower, 25)[1] > 2 * ROOM);
 }
 
 /// Whether the first attempt succeeds although one entry is more than the replica has room for.
@@ -185,4 +187,45 @@ fn a_replica_fetches_no_faster_than_its_engine_writes() {
     let ours = fetched_beside_a_slow_engine(Planted::NONE);
     let hasty = fetched_beside_a_slow_engine(Planted::one(Mutant::RebuildOutrunsEngine));
     assert!(ours < 2 * 4096 && hasty > 10 * 4096, "{ours} and {hasty} bytes");
+}
+
+/// How many milliseconds it takes to fetch 40,000 bytes, at 10,000 a second.
+fn takes(planted: Planted) -> usize {
+    let slow = |n| Config { planted, transfer_rate: 10_000, chunk_bytes: 1_000, ..config(n) };
+    let mut trio = Trio::with(256 << 10, slow);
+    let value = "v".repeat(400);
+    (0..100).for_each(|key| assert_eq!(trio.run(0, 1, &[&format!("SET s{key} {value}")]), "+OK"));
+    let leader = trio.led_by().expect("one leads");
+    let follower = (leader + 1) % 3;
+    trio.accuse(follower, leader);
+    let done = |_: &usize| {
+        trio.turn();
+        trio.was_rebuilt(follower)
+    };
+    (0..10_000).find(done).expect("it is rebuilt")
+}
+
+#[test]
+fn a_state_is_fetched_no_faster_than_allowed() {
+    let (ours, hasty) = (takes(Planted::NONE), takes(Planted::one(Mutant::SendAtOnce)));
+    assert!((3_800..5_000).contains(&ours) && hasty < 1_000, "{ours} and {hasty} ms");
+}
+
+/// A request that was sent twice may be refused once, and granted once. The leader would keep that view for half a
+/// minute, and give no other.
+#[test]
+fn an_attempt_that_is_refused_leaves_no_view_behind() {
+    let (mut trio, leader, follower) = Trio::rebuilding(Planted::NONE);
+    trio.loses = |it| matches!(it, Content::Answer { .. });
+    trio.turns(100);
+    assert!(trio.group(leader).view.is_some());
+    let ops = &trio.nodes[follower].0.core().gateway.ops;
+    let (ticket, _) = ops.iter().find(|(_, op)| matches!(op.owner, Owner::Rebuild(..))).unwrap();
+    let outcome = Outcome::Done(vec![wire::resp::Reply::err("ERR no")]);
+    let life = trio.nodes[follower].0.core().identity.life;
+    let refusal = Content::Answer { group: DEFAULT_GROUP, number: *ticket, life, outcome };
+    let refusal = trio.nodes[leader].0.core().packet(refusal);
+    trio.nodes[follower].0.receive(NodeId(leader as u64 + 1), refusal);
+    trio.turns(100);
+    assert!(!trio.group(follower).is_being_rebuilt() && trio.group(leader).view.is_none());
 }

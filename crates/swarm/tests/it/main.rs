@@ -11,6 +11,7 @@ mod mutants;
 mod promises;
 mod quorums;
 mod rates;
+mod rebuilds;
 mod scripts;
 mod seeds;
 mod sessions;

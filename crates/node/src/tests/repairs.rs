@@ -1,0 +1,135 @@
+//! A replica whose records are damaged is replaced by moving its keyspace away and back. The damage stays in the log.
+
+use super::hostile::small;
+use super::*;
+use crate::message::Record;
+use sim::disk::Fault;
+use stdx::Mutant;
+
+/// The group of the first keyspace that is declared.
+const X: u64 = 2;
+
+fn rot(mut disk: SimDisk, _: LogConfig) -> SimDisk {
+    let find = |slot| {
+        let file = format!("wal-{slot:06}");
+        let at = disk.content(&file)?.windows(6).position(|it| it == b"rotten")?;
+        Some((file, at))
+    };
+    let (file, at) = (1..6).find_map(find).expect("it was written");
+    disk.inject(Fault::BitFlip { file, bit: (at * 8) as u64 });
+    disk
+}
+
+impl Trio {
+    fn with_x() -> Trio {
+        let mut trio = Trio::with(256 << 10, small(1 << 20));
+        for line in ["KEYSPACE CREATE x", "SET x:0 before", "SET x:1 rotten", "SET x:2 after"] {
+            assert_eq!(trio.run(0, 1, &[line]), "+OK");
+            trio.turns(2_000);
+        }
+        trio
+    }
+
+    /// An entry of keyspace `x` is damaged in the log of node 3.
+    fn with_rot() -> Trio {
+        let mut trio = Trio::with_x();
+        trio.restart_third(Planted::NONE, rot);
+        assert_eq!(trio.lost(), [X]);
+        trio
+    }
+
+    fn restart_third(&mut self, planted: Planted, change: fn(SimDisk, LogConfig) -> SimDisk) {
+        self.restart_on(2, Config { planted, ..small(1 << 20)(3) }, change);
+        self.turns(2_000);
+    }
+
+    fn lost(&self) -> Vec<u64> {
+        self.nodes[2].0.core().damaged.keys().copied().collect()
+    }
+
+    fn move_x(&mut self, to: &str) {
+        let said = self.run(0, 1, &[&format!("KEYSPACE MOVE x TO {to}")]);
+        assert!(said.starts_with("+OK"), "{said}");
+        self.turns(3_000);
+    }
+
+    /// Whether node 3 has a replica, with all that was written.
+    fn is_repaired(&mut self) -> bool {
+        let digest = |n: usize| self.nodes[n].0.core().group(X).map(|it| it.machine.digest());
+        self.lost().is_empty() && digest(2).is_some() && digest(2) == digest(0)
+    }
+}
+
+/// On the real binary two such repairs and a rolling restart left a keyspace without its majority.
+#[test]
+fn a_repair_outlasts_a_restart() {
+    for planted in [Planted::NONE, Planted::one(Mutant::DamageOutlivesReplica)] {
+        let mut trio = Trio::with_rot();
+        trio.move_x("1,2");
+        trio.move_x("1,2,3");
+        assert!(trio.is_repaired());
+        for _ in 0..2 {
+            trio.restart_third(planted, |disk, _| disk);
+            assert_eq!(trio.is_repaired(), planted == Planted::NONE);
+        }
+    }
+}
+
+#[test]
+fn and_one_between_its_two_moves() {
+    let mut trio = Trio::with_rot();
+    trio.move_x("1,2");
+    trio.restart_third(Planted::NONE, |disk, _| disk);
+    trio.move_x("1,2,3");
+    assert!(trio.is_repaired());
+}
+
+#[test]
+fn damage_to_the_new_replica_counts() {
+    let mut trio = Trio::with_rot();
+    trio.move_x("1,2");
+    trio.move_x("1,2,3");
+    trio.restart_third(Planted::NONE, rot); // It was sent that entry once more.
+    assert_eq!(trio.lost(), [X]);
+}
+
+/// Every 62nd group has the same tag in the log.
+#[test]
+fn a_partition_that_is_declared_afterwards_is_not_damaged() {
+    let mut trio = Trio::with_rot();
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE p PARTITIONS 70"]), "+OK");
+    trio.turns(1_000);
+    assert!(trio.nodes[2].0.core().group(X + 62).is_some());
+    trio.restart_third(Planted::NONE, |disk, _| disk);
+    assert_eq!(trio.lost(), [X]);
+}
+
+/// As after a release: the log begins with a batch of `x` alone, and only a `Base` says that it exists.
+fn x_first(disk: SimDisk, config: LogConfig) -> SimDisk {
+    let mut records = Vec::<Record>::new();
+    let (mut old, _) = Log::open(disk, config).unwrap();
+    old.replay(&mut |_, _, bytes| records.push(wire::decode_all(bytes).unwrap())).unwrap();
+    records.retain(|record| !matches!(record, Record::Created(_)));
+    let of_x = |record: &Record| matches!(record, Record::Raft { group: X, .. });
+    let (first, second): (Vec<_>, Vec<_>) = records.into_iter().partition(of_x);
+    let (mut log, recovery) = Log::open(SimDisk::default(), config).unwrap();
+    let mut next = recovery.next;
+    for records in [first, second] {
+        let mut batch = wire::Batch::new(next);
+        for record in records {
+            batch.push(protocol::Record::group(&record), |out| wire::Wire::encode(&record, out));
+        }
+        log.append(&batch).unwrap();
+        next = log.sync().unwrap();
+    }
+    log.into_disk()
+}
+
+/// A review found that the first version of the repair took this replica for younger than the damage.
+#[test]
+fn damage_before_the_first_record_that_can_be_read_counts() {
+    let mut trio = Trio::with_x();
+    trio.restart_third(Planted::NONE, |disk, _| disk); // Writes that `Base`.
+    trio.restart_on(2, small(1 << 20)(3), |disk, config| rot(x_first(disk, config), config));
+    assert_eq!(trio.lost(), [X]);
+}
