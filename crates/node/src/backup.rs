@@ -175,10 +175,11 @@ impl Node {
         }
         self.timers.set(Timer::Backup(id), Some(now.mono + BACKUP_IDLE));
         let group = &self.groups[&id];
-        let (header, mark) =
-            group.view.as_ref().and_then(|view| view.first()).ok_or_else(|| {
-                refused("it has begun already") // A retry that came late.
-            })?;
+        let view = group.view.as_ref().expect("frozen by now");
+        // A retry that came late has none.
+        let (header, mark) = view.first().ok_or_else(|| refused("it has begun already"))?;
+        // A retry is told of the view, as the first was: who hears of no keys asks for no chunk.
+        let count = if planted.is(Mutant::CountKeysAnew) { count } else { view.keys };
         // The last of several partitions goes by its keyspace's name, which its replicas are not told.
         // After a start the catalog may be older than what they know.
         let own =
@@ -192,7 +193,7 @@ impl Node {
             ("index", Reply::int(mark.index)),
             ("term", Reply::int(mark.term)),
             ("tail", Reply::bulk(self.tail(id, mark.index).to_string())),
-            ("time", Reply::int(group.machine.time().0)),
+            ("time", Reply::int(view.time.0)),
             ("keys", Reply::int(count)),
             ("bytes", Reply::int(group.machine.bytes())),
             ("chunk", Reply::Bulk(header)),

@@ -67,6 +67,10 @@ impl Node {
             let Some(info) = held.or(self.damaged.get(&id).map(|lost| &lost.info)) else {
                 continue;
             };
+            // Damaged. Over quorums a node never gets another replica: to delete this would only hide the loss.
+            if crate::quorum::is_leaderless(info.keyspace.contract.replication) {
+                continue;
+            }
             if self.catalog().is_gone(partition, info.replica) {
                 gone.push(id);
                 continue;
@@ -121,6 +125,7 @@ impl Node {
     /// Takes a replica out of memory; who was waiting to read it.
     fn drop_replica(&mut self, id: GroupId, out: &mut Effects<Node>) -> Vec<Asker> {
         assert_ne!(id, CATALOG_GROUP, "every node holds the catalog");
+        self.give_up_rebuild(id, out);
         let lost = self.damaged.remove(&id).map(|lost| lost.info);
         self.said.retain(|(said, _)| *said != id);
         for timer in [Timer::Raft(id), Timer::Expiry(id), Timer::Backup(id)] {

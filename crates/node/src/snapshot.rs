@@ -13,7 +13,7 @@ use crate::seal::Chunks;
 use crate::state::Node;
 use protocol::{Effects, Input};
 use raft::Mark;
-use stdx::{Bytes, Mutant, NodeId, Now, Position};
+use stdx::{Bytes, Mutant, NodeId, Now, Position, WallClock};
 use storage::Lookup;
 
 /// Chunks that this node writes for itself are smaller by so much: no round trip goes by between two, and while one is
@@ -27,6 +27,9 @@ const OUTRUN: usize = 4;
 pub(crate) struct View {
     pub(crate) mark: Mark,
     pub(crate) purpose: Purpose,
+    /// How many keys it has, and its time: the state goes on.
+    pub(crate) keys: usize,
+    pub(crate) time: WallClock,
     chunks: Chunks,
     /// Read, and not sealed yet: that takes knowing whether another follows.
     made: Option<Vec<u8>>,
@@ -170,7 +173,9 @@ impl Node {
         let first = if plain { Bytes::from(header) } else { sealed };
         let (bytes, given) = (first.len() as u64, Some(first));
         let (made, wanted, logged) = (None, None, group.raft.log_bytes());
-        let view = View { mark, purpose, chunks, made, next, wanted, given, bytes, logged };
+        let (keys, time) = (group.machine.keys().map_or(0, |it| it.db.len()), group.machine.time());
+        let view =
+            View { mark, purpose, keys, time, chunks, made, next, wanted, given, bytes, logged };
         group.view = Some(Box::new(view));
     }
 

@@ -399,6 +399,8 @@ pub enum Mutant {
     KeepNewSum,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
+    /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.
+    CountKeysAnew,
     /// node: a start takes a replica for damaged by what stands in the log before it was created.
     DamageOutlivesReplica,
     /// node: a start knows of the replicas that it may have had by the catalog's snapshot, not by its entries.

@@ -35,8 +35,13 @@ fn names(draw: &Draw) -> &'static [&'static str] {
     }
 }
 
-/// Moves from early on to the end. A node that will stop for good is no target: nothing could ever move there.
-pub(crate) fn moves(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng) -> Vec<Request> {
+/// Moves from early on to the end. A node that will stop for good is no target: nothing could ever move there. A
+/// keyspace keeps at `least` so many replicas.
+pub(crate) fn moves(
+    draw: &Draw,
+    (faults, least): (&[(Duration, Fault)], usize),
+    mut prng: Prng,
+) -> Vec<Request> {
     let doomed = |node: &NodeId| {
         let ends = |fault: &Fault| match fault {
             Fault::CrashStop(of) | Fault::FailStop(of) | Fault::PutBack(of) => of == node,
@@ -60,7 +65,7 @@ pub(crate) fn moves(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng) -
             prng.shuffle(&mut to);
             let count = if prng.chance(3, 5) { 3 } else { prng.index(able.len()) + 1 };
             // What is split off has as many replicas, wherever there is room: one alone may be on a node that is lost.
-            to.truncate(if lost && draw.cuts { count.max(3) } else { count });
+            to.truncate(if lost && draw.cuts { count.max(3) } else { count.max(least) });
             let to: Vec<String> = to.iter().map(ToString::to_string).collect();
             args(&[b"KEYSPACE", b"MOVE", name, b"TO", to.join(",").as_bytes()])
         };

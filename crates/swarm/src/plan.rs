@@ -55,7 +55,9 @@ impl Plan {
         let faults = faults(&draw, &prng);
         let mut requests = requests(&draw, &prng);
         if draw.moves {
-            requests.extend(moves(&draw, &faults, prng.fork(4)));
+            // A replica in quarantine that is left alone has nobody to copy.
+            let least = if options.rebuilds { 2 } else { 1 };
+            requests.extend(moves(&draw, (&faults, least), prng.fork(4)));
             requests.extend(choices(&draw, prng.fork(8)));
             if draw.setup.node.members.len() as u64 != draw.setup.world.nodes {
                 requests.extend(joins(&draw, prng.fork(5)));

@@ -229,3 +229,42 @@ fn an_attempt_that_is_refused_leaves_no_view_behind() {
     trio.turns(100);
     assert!(!trio.group(follower).is_being_rebuilt() && trio.group(leader).view.is_none());
 }
+
+/// What a follower's client is told if the leader's first answer is lost, and all keys go before it is asked again.
+fn begun_twice(planted: Planted) -> String {
+    let mut trio = Trio::with(256 << 10, |n| Config { planted, ..config(n) });
+    assert_eq!(trio.run(0, 1, &["MSET a 1 b 2 c 3"]), "+OK");
+    let leader = trio.led_by().expect("one leads");
+    let follower = (leader + 1) % 3;
+    trio.loses = |it| matches!(it, Content::Answer { .. });
+    trio.commands(follower, 2, &["ATOLL BACKUP BEGIN default"]);
+    while trio.group(leader).view.is_none() {
+        trio.turn();
+    }
+    assert_eq!(trio.run(leader, 1, &["DEL a b c"]), ":3");
+    trio.loses = |_| false;
+    trio.turns(2_000);
+    trio.replies.last().expect("it is answered").2.clone()
+}
+
+/// The swarm's seed 874 with rebuilds: a replica took an empty state for a full one. So would a backup have.
+#[test]
+fn who_asks_twice_for_a_state_is_told_of_the_same() {
+    let (ours, anew) =
+        (begun_twice(Planted::NONE), begun_twice(Planted::one(Mutant::CountKeysAnew)));
+    assert!(ours.contains("keys :3") && anew.contains("keys :0"), "{ours} and {anew}");
+}
+
+#[test]
+fn a_replica_that_is_moved_away_amid_its_rebuild_leaves_no_view_behind() {
+    let slow = |n| Config { transfer_rate: 10, chunk_bytes: 100, ..config(n) };
+    let mut trio = Trio::with(256 << 10, slow);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    trio.sets(0, 20);
+    trio.accuse(2, 0);
+    trio.turns(100);
+    assert!(trio.group(0).view.is_some());
+    assert!(trio.run(0, 1, &["KEYSPACE MOVE default TO 1,2"]).starts_with("+OK"));
+    trio.turns(3_000);
+    assert!(trio.nodes[2].0.core().group(DEFAULT_GROUP).is_none() && trio.group(0).view.is_none());
+}

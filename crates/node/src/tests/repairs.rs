@@ -21,9 +21,12 @@ fn rot(mut disk: SimDisk, _: LogConfig) -> SimDisk {
 }
 
 impl Trio {
-    fn with_x() -> Trio {
+    fn with_x(contract: &str, nodes: &str) -> Trio {
         let mut trio = Trio::with(256 << 10, small(1 << 20));
-        for line in ["KEYSPACE CREATE x", "SET x:0 before", "SET x:1 rotten", "SET x:2 after"] {
+        assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE x REPLICATION {contract}")]), "+OK");
+        trio.run(0, 1, &[&format!("KEYSPACE MOVE x TO {nodes}")]); // Unless it is there.
+        trio.turns(3_000);
+        for line in ["SET x:0 before", "SET x:1 rotten", "SET x:2 after"] {
             assert_eq!(trio.run(0, 1, &[line]), "+OK");
             trio.turns(2_000);
         }
@@ -32,7 +35,7 @@ impl Trio {
 
     /// An entry of keyspace `x` is damaged in the log of node 3.
     fn with_rot() -> Trio {
-        let mut trio = Trio::with_x();
+        let mut trio = Trio::with_x("raft N=3", "1,2,3");
         trio.restart_third(Planted::NONE, rot);
         assert_eq!(trio.lost(), [X]);
         trio
@@ -128,8 +131,21 @@ fn x_first(disk: SimDisk, config: LogConfig) -> SimDisk {
 /// A review found that the first version of the repair took this replica for younger than the damage.
 #[test]
 fn damage_before_the_first_record_that_can_be_read_counts() {
-    let mut trio = Trio::with_x();
+    let mut trio = Trio::with_x("raft N=3", "1,2,3");
     trio.restart_third(Planted::NONE, |disk, _| disk); // Writes that `Base`.
     trio.restart_on(2, small(1 << 20)(3), |disk, config| rot(x_first(disk, config), config));
     assert_eq!(trio.lost(), [X]);
+}
+
+/// No move gives it a new one there. It must not look as if.
+#[test]
+fn over_quorums_a_damaged_replica_stays_in_sight() {
+    let mut trio = Trio::with_x("abd N=2", "1,3");
+    trio.restart_third(Planted::NONE, rot);
+    trio.move_x("1,2");
+    assert!(trio.run(0, 1, &["KEYSPACE SHOW x"]).contains("done"));
+    assert_eq!(trio.lost(), [X]);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE DROP x"]), "+OK");
+    trio.turns(3_000);
+    assert_eq!(trio.lost(), []);
 }
