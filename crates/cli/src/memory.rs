@@ -31,11 +31,7 @@ pub(crate) fn keep_what_is_free() {
 /// follower's time until its log had been snapshotted once (docs/performance.md).
 pub(crate) fn touch_ahead(bytes: u64) {
     let blocks = usize::try_from(bytes).unwrap_or(0) / BLOCK;
-    let mut touched: Vec<Vec<u8>> = Vec::with_capacity(blocks);
-    for _ in 0..blocks {
-        let mut block = Vec::with_capacity(BLOCK);
-        block.resize(BLOCK, 0xa5);
-        touched.push(block);
-    }
+    // Not `resize`: without optimisation that writes byte by byte, for seconds at each start.
+    let touched: Vec<Vec<u8>> = (0..blocks).map(|_| vec![0xa5; BLOCK]).collect();
     assert!(touched.iter().all(|block| block[BLOCK - PAGE] != 0), "written, or it was not touched");
 }

@@ -132,7 +132,7 @@ impl Slots {
         let len = (self.segment_bytes - done).min(self.piece_bytes);
         let mut zeros = Staging::default();
         let out = zeros.begin(len);
-        out.resize(out.len() + usize::try_from(len).expect("a piece is small"), 0);
+        append_zeros(out, len);
         self.filling = Some((slot, done + len));
         self.folder_dirty = true;
         disk.write_at(&name(slot), done, zeros.write())?;
@@ -183,4 +183,11 @@ impl Slots {
         }
         Ok(())
     }
+}
+
+/// Apart from what is generic over the disk, which is compiled with the server: in a build for tests that is not
+/// optimised, and would write whole segments byte by byte.
+#[inline(never)]
+fn append_zeros(out: &mut Vec<u8>, len: u64) {
+    out.resize(out.len() + usize::try_from(len).expect("a piece is small"), 0);
 }
