@@ -17,6 +17,7 @@ use wire::wire_struct;
 mod alter;
 mod beside;
 mod change;
+mod damage;
 mod keyspace;
 mod moves;
 mod nodes;
@@ -186,6 +187,10 @@ impl Catalog {
             Change::Recall { name } => self.recall_move(&name),
             Change::Moved { name, epoch, given_up } => {
                 self.end_move(&name, epoch, given_up);
+                Changed::Decided
+            }
+            Change::Damaged { replicas } => {
+                self.note_damaged(&replicas);
                 Changed::Decided
             }
             Change::Cut { name, cut } => self.cut(&name, &cut),

@@ -241,6 +241,14 @@ impl Node {
         let Some(group) = served.filter(|group| !group.info.is_witness()) else {
             return Err(format!("ERR node {me} holds no state of {name}: ask a node that does"));
         };
+        // After a start its log may know of a move that its catalog does not.
+        let moving = self.catalog().partition(id).and_then(|it| it.move_underway());
+        let only = [(group.info.replica, me)];
+        let is_heir = moving.is_some_and(|it| it.to == only)
+            || group.raft.voters().iter().eq([group.info.replica]);
+        if is_heir && !group.raft.is_leading() {
+            return Err(format!("ERR {name} is being moved to node {me} alone: cancel that first"));
+        }
         match group.leader_node() {
             None => return Err(format!("TRYAGAIN node {me} knows no leader of {name}")),
             Some(leader) if leader == me => {

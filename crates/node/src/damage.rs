@@ -3,13 +3,13 @@
 //!
 //! What such a replica would apply, every other replica may apply differently, so it applies nothing more. Which
 //! of its copies is wrong (in memory, in the log) it cannot tell: it counts as lost, like one whose records are
-//! damaged, and stays so after a restart. The group goes on without it.
+//! damaged, and stays so after a restart. The group goes on without it, until it is replaced (`repair`).
 //!
 //! Damage stays in the log until that is released, and each start finds it again. It touches only replicas that can
 //! have had records there: not the one that was made in the place of the lost one, nor any that came later.
 
 use crate::api::Event;
-use crate::catalog::{CATALOG_GROUP, Catalog};
+use crate::catalog::{CATALOG_GROUP, Catalog, Keyspace, Partition};
 use crate::machine::Machine;
 use crate::message::{GroupId, Lost, Replica, tag};
 use crate::proposal::Outcome;
@@ -66,11 +66,18 @@ impl Node {
             self.census.remove(id, &group);
             self.sweep.dissolve(*group);
         }
-        self.write_base(out);
+        self.note_losses(now, out);
         Node::event(out, Event::Damaged { keyspace, place });
         for read in reads.values() {
             self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
         }
+    }
+
+    /// Writes down which replicas are lost, before the log may be released. They keep none of it: once the damage had
+    /// gone with their other records, a start would find nothing wrong with replicas that have forgotten everything.
+    pub(crate) fn note_losses(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.write_base(out);
+        self.timers.no_later(Timer::Repair, now.mono + self.config.heartbeat);
     }
 
     /// Whether a replica is held but not served: the catalog's, after [`Node::serve_no_more`].
@@ -92,20 +99,34 @@ impl Node {
         hit.map(|d| format!("{} offset {}", d.file, d.offset)).or_else(orphan)
     }
 
-    /// For each group the newest replica that an earlier life may have created here. The entry of the catalog that
-    /// calls for one stands in the log before its record, and a node whose catalog is damaged does not start.
+    /// The first step of a life: acts on what its start has found.
+    pub(crate) fn face_damage(&mut self, now: Now, out: &mut Effects<Node>) {
+        if !self.damaged.is_empty() && !self.config.planted.is(Mutant::ForgetDamage) {
+            self.note_losses(now, out);
+        }
+        self.drop_stray_tables(out);
+        if !self.foreseen.is_empty() {
+            self.catalog_changed(now, out); // No entry need follow its snapshot.
+        }
+    }
+
+    /// The replicas whose creation may be among what is damaged. The entry of the catalog that calls for one stands in
+    /// the log before its record, and a node whose catalog is damaged does not start.
     pub(crate) fn foreseen_replicas(&self) -> BTreeMap<GroupId, NodeId> {
-        let mut newest = BTreeMap::new();
-        let Some(catalog) = self.groups.get(&CATALOG_GROUP) else { return newest };
+        let mut foreseen = BTreeMap::new();
+        let Some(catalog) = self.groups.get(&CATALOG_GROUP) else { return foreseen };
         if self.suspect.is_empty() && self.orphans.is_empty() {
-            return newest;
+            return foreseen;
         }
         let (me, planted) = (self.identity.node, self.config.planted);
         let mut look = |machine: &Machine| {
             for (keyspace, it) in machine.as_catalog().into_iter().flat_map(Catalog::partitions) {
-                let is_everywhere = is_leaderless(keyspace.contract.replication);
-                let replica = if is_everywhere { Some(me) } else { it.replica_on(me) };
-                newest.extend(replica.map(|replica| (it.group, replica)));
+                let is_missing = |replica: &NodeId| {
+                    self.suspected(it.group, Position(0)).is_some()
+                        && !self.knows(it.group, *replica)
+                };
+                let replica = founder_on((keyspace, it), me).filter(is_missing);
+                foreseen.extend(replica.map(|replica| (it.group, replica)));
             }
         };
         let mut machine = catalog.machine.clone();
@@ -122,25 +143,58 @@ impl Node {
             machine.apply(entry.index, &proposal);
             look(&machine);
         }
-        newest
+        foreseen
+    }
+
+    /// Whether the log says that this replica was here, or a later one.
+    fn knows(&self, id: GroupId, replica: NodeId) -> bool {
+        let is_held = self.groups.contains_key(&id) || self.quorums.holds(id);
+        is_held || self.damaged.contains_key(&id) || self.moves.is_gone(id, replica)
+    }
+
+    /// Whether the damage is all that tells of a replica which the catalog may yet call for: then it stays in the log.
+    pub(crate) fn needs_damage(&mut self) -> bool {
+        let mut foreseen = core::mem::take(&mut self.foreseen);
+        foreseen.retain(|id, replica| {
+            let catalog = &self.groups[&CATALOG_GROUP];
+            let is_behind = catalog.machine.applied() < catalog.raft.last_index();
+            let wanted =
+                self.catalog().served_by(*id).and_then(|it| founder_on(it, self.identity.node));
+            !self.knows(*id, *replica) && (is_behind || wanted == Some(*replica))
+        });
+        self.foreseen = foreseen;
+        !self.foreseen.is_empty() && !self.config.planted.is(Mutant::ReleaseUnclaimedDamage)
     }
 
     /// Whether the record of a replica that is to be created may be among what is lost, and with it votes that must not
     /// be given twice: then it counts as damaged.
     pub(crate) fn is_lost_before_it_begins(
         &mut self,
+        now: Now,
         info: &Replica,
         out: &mut Effects<Node>,
     ) -> bool {
         let id = info.group;
-        let is_old = self.foreseen.get(&id).is_some_and(|newest| info.replica <= *newest);
+        let is_old = self.foreseen.get(&id) == Some(&info.replica);
         let Some(place) = self.suspected(id, Position(0)).filter(|_| is_old) else {
             return false;
         };
         let keyspace = info.keyspace.name.clone();
         self.damaged.insert(id, Lost { info: info.clone(), place: place.clone() });
-        self.write_base(out);
+        self.note_losses(now, out);
         Node::event(out, Event::Damaged { keyspace, place });
         true
     }
+}
+
+/// The replica that a partition has on `node`, unless a move has brought it. The record of such a one shares its batch
+/// with one of the node's own (`Record::Moves`), and with damage there the node does not start.
+fn founder_on((keyspace, partition): (&Keyspace, &Partition), node: NodeId) -> Option<NodeId> {
+    if is_leaderless(keyspace.contract.replication) {
+        return Some(node);
+    }
+    let moved = partition.newest_move.as_ref();
+    partition
+        .replica_on(node)
+        .filter(|replica| moved.is_none_or(|it| it.founders.contains(replica)))
 }

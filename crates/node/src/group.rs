@@ -73,6 +73,8 @@ pub struct Group {
     pub(crate) told_full: bool,
     /// When it heard of its leader, or became it.
     pub(crate) led_since: Instant,
+    /// From when on it may ask the replica to lead that a move leaves the group to.
+    pub(crate) asks_heir: Instant,
     /// The node that led last and was no witness, as far as this one knows.
     pub(crate) led_last: Option<NodeId>,
     pub(crate) elections: u64,
@@ -221,6 +223,7 @@ impl Group {
             chosen: false,
             told_full: false,
             led_since: Instant::default(),
+            asks_heir: Instant::default(),
             led_last: None,
             elections: 0,
             snapshots: 0,

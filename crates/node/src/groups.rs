@@ -178,6 +178,7 @@ impl Node {
             self.drive_reshards(now, out);
             self.drive_declarations(now, out);
             self.drive_nodes(now, out);
+            self.drive_repairs(now, out);
         }
         if leading {
             self.drive_moves(now, out);

@@ -25,6 +25,7 @@
 //! | 9 | splits, merges and placings that leave more than 64 bytes after AT |
 //! | 10 | packets go around a link that is cut |
 //! | 11 | the log says how far a table on disk has applied it |
+//! | 12 | the catalog knows of damaged replicas, and has them replaced |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -34,13 +35,12 @@ use crate::catalog::{CATALOG_GROUP, Change, Registered, Standing};
 use crate::contract::{Contract, Reads, TableKind, default_replicas};
 use crate::message::{Content, GroupId, Packet};
 use crate::peers::ALIVE;
-use crate::proposal::{Body, Operation};
 use crate::state::Node;
 use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 11;
+pub const LEVEL: u16 = 12;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -140,6 +140,8 @@ pub(crate) const PLACES: u16 = 9;
 pub(crate) const DETOURS: u16 = 10;
 /// And notes of what is applied.
 pub(crate) const APPLIED: u16 = 11;
+/// And which replicas are damaged.
+pub(crate) const REPAIRS: u16 = 12;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
@@ -157,7 +159,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Disowned { .. } | Content::Standing(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
-        Content::Published { .. } => true,
+        Content::Published { .. } | Content::Damaged { .. } => true,
         _ => packet.vouched > Position(0),
     }
 }
@@ -203,10 +205,8 @@ impl Node {
         let early = self.config.planted.is(Mutant::RaiseEarly);
         let level = if early { self.config.level } else { common };
         if level > self.catalog().level() {
-            let (operation, epoch) = (Operation::Catalog(Box::new(Change::Raise { level })), 0);
             // If it is lost, or not taken now, a member's next word or the next leader raises it.
-            let body = Body { session: None, epoch, operation };
-            let _ = self.propose(now, CATALOG_GROUP, vec![body], out);
+            self.propose_change(now, Change::Raise { level }, out);
         }
     }
 

@@ -30,6 +30,7 @@
 //! | `notify` | changes of keys are published |
 //! | `expiry` | a leader commits the time when a key is due |
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
+//! | `repair` | a damaged replica is replaced by a new one |
 //! | `compaction` | when a snapshot is due, and how much log stays in memory |
 //! | `snapshot`, `staging` | written and sent, received; which records may go |
 //! | `spool` | entries on disk, for followers that are far behind a table that is there too |
@@ -92,6 +93,7 @@ mod proposal;
 mod quorum;
 mod rates;
 mod recover;
+mod repair;
 mod replay;
 mod reshard;
 mod resize;

@@ -403,6 +403,7 @@ impl Machine {
                 if !others.is_empty() || !dropping.is_empty() {
                     digest.write(&wire::encode(&(others.clone(), dropping.clone())));
                 }
+                catalog.damaged().iter().for_each(|replica| digest.write_u64(replica.0));
                 if nodes.version() > 0 {
                     digest.write(&wire::encode(nodes));
                 }

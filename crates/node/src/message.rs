@@ -119,6 +119,11 @@ pub enum Content {
         /// Where it was seen.
         index: u64,
     },
+    /// To the catalog's leader: replicas of the sender will never speak again.
+    Damaged {
+        /// Their ids.
+        replicas: Vec<NodeId>,
+    },
     /// Whoever runs on this disk, in this life, is heard by nobody: its log lacks what it has promised on.
     Disowned {
         /// The disk.
@@ -247,6 +252,7 @@ wire_enum!(Content, version 1 {
     21 => Sum { group, index, sum },
     22 => Diverged { group, index },
     23 => Disowned { disk, life },
+    25 => Damaged { replicas },
     30 => Standing(standing),
     31 => Synced,
     40 => Quorum { group, from, to, message },

@@ -28,8 +28,11 @@ use crate::proposal::{Body, Operation, Outcome};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
-use stdx::{Mutant, NodeId, NodeSet, Now, Numbered};
+use stdx::{Mutant, NodeId, NodeSet, Now, Numbered, Planted};
 use wire::wire_struct;
+
+/// In election timeouts: how long a replica that has declined to lead is not asked again.
+const ASK_AGAIN: u32 = 10;
 
 /// What a node remembers of groups that were moved; durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -94,6 +97,12 @@ impl Node {
         let learnt = !members.is_empty();
         for (id, all, founders) in members {
             self.moves.founders.insert(id, founders);
+            // Nobody would miss a quiet leader that has no address any more.
+            let quiet = self.groups.get(&id).filter(|group| group.raft.is_quiet());
+            let leader = quiet.and_then(|group| group.raft.leader());
+            if let Some(peer) = leader.filter(|it| all.iter().all(|(replica, _)| replica != it)) {
+                self.drive(now, id, Input::Request(raft::Request::PeerDown { peer }), out);
+            }
             if let Some(group) = self.groups.get_mut(&id) {
                 group.info.keyspace.members = all;
                 self.census.look(id, group); // Its leader may have had no address until now.
@@ -179,7 +188,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let group = &self.groups[&id];
-        let step = it.next(group);
+        let step = it.next(group, self.config.planted);
         let hasty = self.config.planted.is(Mutant::MovedTooSoon)
             && *group.raft.voters() == replicas(&it.to);
         if hasty || step == Some(Step::Report) {
@@ -200,11 +209,21 @@ impl Node {
                 // Refused, it is tried again by whoever leads then.
                 let _ = self.propose(now, id, vec![body], out);
             }
+            Some(Step::HandOver(heir)) => self.leave_to(now, id, heir, out),
             Some(Step::Change { voters, learners }) => {
                 // Nobody waits for the answer: what it came to is seen in the configuration.
                 let change = raft::Request::Change { context: 0, voters, learners };
                 self.drive(now, id, Input::Request(change), out);
             }
+        }
+    }
+
+    /// Asks a replica to lead; seldom, since writes wait for one that declines.
+    fn leave_to(&mut self, now: Now, id: GroupId, to: NodeId, out: &mut Effects<Node>) {
+        let group = self.groups.get_mut(&id).expect("led here");
+        if now.mono >= group.asks_heir && group.raft.could_lead(now.mono, to) {
+            group.asks_heir = now.mono + self.config.election.1 * ASK_AGAIN;
+            self.drive(now, id, Input::Request(raft::Request::Transfer { to }), out);
         }
     }
 }
@@ -214,6 +233,9 @@ impl Node {
 enum Step {
     /// Ask for these members. Refused until the learners have caught up, and whenever something else is under way.
     Change { voters: NodeSet, learners: NodeSet },
+    /// Let this replica lead, which is to be the only one. In quarantine it declines, and so keeps those that it
+    /// is rebuilt from.
+    HandOver(NodeId),
     /// Commit that the move is over.
     Settle,
     /// Tell the catalog.
@@ -226,7 +248,7 @@ fn replicas(places: &[(NodeId, NodeId)]) -> NodeSet {
 
 impl Move {
     /// Goes by nothing but the group's own log and state, and this move.
-    fn next(&self, group: &Group) -> Option<Step> {
+    fn next(&self, group: &Group, planted: Planted) -> Option<Step> {
         let (raft, state) = (&group.raft, &group.machine);
         // Whether an earlier leader has settled it is known once all that is committed is applied.
         let current = raft.is_settled() && state.applied() == raft.commit_index();
@@ -246,10 +268,15 @@ impl Move {
         if now.voters != from {
             return None; // A move of which this node's catalog does not know yet.
         }
+        let is_left_to_another = to.len() == 1
+            && new.is_empty()
+            && !to.contains(group.info.replica)
+            && !planted.is(Mutant::LeaveToAnybody);
         Some(match self.stage {
             Stage::Recalled if now.learners.is_empty() => Step::Settle,
             Stage::Recalled => Step::Change { voters: from, learners: none },
             _ if now.learners != new => Step::Change { voters: from, learners: new },
+            _ if is_left_to_another => Step::HandOver(self.to[0].0),
             _ => Step::Change { voters: to, learners: none },
         })
     }

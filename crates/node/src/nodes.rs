@@ -192,7 +192,7 @@ impl Node {
         if let Some(node) = catalog.register().leaving().find(empty) {
             return Some(Change::Nodes(NodeChange::Strike { node }));
         }
-        let rests = !catalog.moves().any(|(_, it)| it.is_underway());
+        let rests = !catalog.is_busy(&up);
         // Not while it waits for a node: a newcomer may be known before it is heard.
         let is_even = || catalog.next_move(&|_| true).is_none();
         let over = rests && catalog.register().is_balancing() && is_even();

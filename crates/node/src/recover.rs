@@ -85,6 +85,7 @@ pub(crate) fn rebuild(
         suspect: damage,
         orphans,
         foreseen: BTreeMap::new(),
+        unrepaired_until: BTreeMap::new(),
         hints: BTreeMap::new(),
         alive: Default::default(),
         liveness: Default::default(),
@@ -182,6 +183,7 @@ impl Node {
         }
         let place = self.suspected(id, found.since).or(found.damaged);
         if let Some(place) = place {
+            self.engine.strays.extend(found.tables);
             self.damaged.insert(id, Lost { info: found.info, place });
             return;
         }
@@ -279,14 +281,15 @@ impl Node {
             })
             .filter(|info| !self.moves.is_gone(info.group, info.replica))
             .collect();
-        missing.retain(|info| !self.is_lost_before_it_begins(info, out));
+        missing.retain(|info| !self.is_lost_before_it_begins(now, info, out));
         let founders = |info: &Replica| {
             let it = self.catalog().partition(info.group)?.newest_move.as_ref()?;
             Some((info.group, it.founders.clone()))
         };
         let founders: Vec<_> = missing.iter().filter_map(founders).collect();
         if !founders.is_empty() {
-            // First: the record of a replica that joins would else mean that it founds the group.
+            // First: the record of a replica that joins would else mean that it founds the group. In the same batch:
+            // `damage::founder_on` counts on it.
             self.moves.founders.extend(founders);
             if !self.config.planted.is(Mutant::ForgetFounders) {
                 out.persist(Record::Moves(self.moves.clone()));

@@ -259,6 +259,9 @@ impl Node {
 
     /// Lets the log forget what nobody needs.
     pub(crate) fn release_log(&mut self, out: &mut Effects<Node>) {
+        if self.needs_damage() {
+            return;
+        }
         let oldest = self.groups.values().map(|group| group.oldest_record()).min();
         let oldest = oldest.expect("every node holds the catalog");
         let oldest = self.quorums.oldest().map_or(oldest, |(at, _)| at.min(oldest));

@@ -53,6 +53,8 @@ pub struct Node {
     pub(crate) orphans: BTreeSet<GroupId>,
     /// If something is missing: the replicas whose creation it may be ([`Node::foreseen_replicas`]).
     pub(crate) foreseen: BTreeMap<GroupId, NodeId>,
+    /// At the catalog's leader: damaged partitions whose move was given up lately.
+    pub(crate) unrepaired_until: BTreeMap<GroupId, Instant>,
     /// Who leads groups that have no replica here, as far as their members said.
     pub(crate) hints: BTreeMap<GroupId, NodeId>,
     /// Who is heard here, and who answers anybody.
@@ -117,6 +119,8 @@ pub(crate) enum Timer {
     Handover,
     /// Moves of groups that are led here go on.
     Move,
+    /// Damaged replicas are reported, or replaced.
+    Repair,
     /// The catalog's group may follow the register.
     Nodes,
     /// To say that this node lives, and to look who does not.
@@ -199,6 +203,11 @@ impl Node {
     /// All replicas, to look at.
     pub fn groups(&self) -> impl Iterator<Item = (GroupId, &Group)> {
         self.groups.iter().map(|(id, group)| (*id, &**group))
+    }
+
+    /// The replicas that are damaged, and not served.
+    pub fn damaged(&self) -> impl Iterator<Item = &crate::Replica> {
+        self.damaged.values().map(|lost| &lost.info)
     }
 
     pub(crate) fn check_all(&self) {

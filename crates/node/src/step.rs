@@ -30,6 +30,7 @@ impl Protocol for Node {
         }
         if self.steps == 0 {
             self.vouching.begin(now, self.identity.life, &self.config);
+            self.face_damage(now, out);
         }
         self.steps += 1;
         self.leisure.note(now, &input);
@@ -175,6 +176,7 @@ impl Node {
             Content::Diverged { group, index } => {
                 self.hear_diverged(now, from, (group, index), out);
             }
+            Content::Damaged { replicas } => self.hear_damaged(now, replicas, out),
             Content::Relayed { from: first, to, wrapped } => {
                 if let Some(packet) = self.relayed(from, (first, to, wrapped), out) {
                     self.packet_from(now, (first, from), packet, out);
@@ -237,6 +239,7 @@ impl Node {
                 Timer::Handover => self.drive_handovers(now, out),
                 Timer::Sizes => self.watch_sizes(now, out),
                 Timer::Move => self.drive_moves(now, out),
+                Timer::Repair => self.drive_repairs(now, out),
                 Timer::Nodes => self.drive_nodes(now, out),
                 Timer::Alive => self.alive(now, out),
                 Timer::Gossip => self.gossip(now, Input::Deadline, out),

@@ -39,6 +39,8 @@ pub(crate) struct Asked {
     /// How many loads and writes it has yet to answer, and since when it has answered none.
     open: u64,
     since: Instant,
+    /// Tables of replicas that are not served; a start fills some before it finds them damaged.
+    pub(crate) strays: Vec<storage::TableId>,
 }
 
 impl Asked {
@@ -236,7 +238,13 @@ impl Node {
         self.on_disk.remove(&id);
         let group = self.groups.get_mut(&id).expect("served until now");
         self.used -= core::mem::take(&mut group.weight);
-        for table in core::mem::take(&mut group.tables) {
+        self.engine.strays.extend(core::mem::take(&mut group.tables));
+        self.drop_stray_tables(out);
+    }
+
+    /// The engine forgets the tables of replicas that are not served.
+    pub(crate) fn drop_stray_tables(&mut self, out: &mut Effects<Node>) {
+        for table in self.engine.strays.drain(..) {
             out.output_early(Output::Table(Ask::Drop { table })); // Early: it promises nothing (module).
         }
     }

@@ -14,7 +14,7 @@ pub(crate) fn report(event: Event) {
             info!(keyspace, term, "no leader known");
         }
         Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
-        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted: moved or dropped"),
+        Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted"),
         Event::Snapshot { keyspace, index, bytes, received } => {
             info!(keyspace, index, bytes, received, "snapshot");
         }

@@ -405,6 +405,16 @@ pub enum Mutant {
     DamageOutlivesReplica,
     /// node: a start knows of the replicas that it may have had by the catalog's snapshot, not by its entries.
     ForeseeSnapshotOnly,
+    /// node: a start does not write down which replicas it has found damaged.
+    ForgetDamage,
+    /// node: damage that may hide the creation of a replica is released before the catalog has called for that again.
+    ReleaseUnclaimedDamage,
+    /// node: the catalog is not told of a damaged replica.
+    HideDamage,
+    /// node: a move waits for a new replica that is damaged.
+    WaitForDamaged,
+    /// node: a keyspace is left to one of its replicas, which may be in quarantine, by another.
+    LeaveToAnybody,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.
     RebuildOutrunsEngine,
     /// node: the log that was there when a transfer of a large table began counts against it.

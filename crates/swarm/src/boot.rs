@@ -45,7 +45,7 @@ impl NodeBoot {
         !founder && !self.invitations.contains_key(&node)
     }
 
-    fn log_config(&self) -> LogConfig {
+    pub(crate) fn log_config(&self) -> LogConfig {
         let planted: Planted = self.config.planted;
         LogConfig { segment_bytes: self.segment_bytes, planted, ..LogConfig::default() }
     }

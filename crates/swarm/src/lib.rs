@@ -9,6 +9,7 @@
 //! | `boot` | nodes, made as the server makes them |
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
+//! | `rot` | bits that flip in logs, and what must follow |
 //! | `workload` | what clients ask; `elements`: of hashes, sets, sorted sets and lists; `bulk`: in quantity |
 //! | `moves` | what an operator asks: keyspaces that move to other nodes |
 //! | `joins` | the same: nodes that join and leave |
@@ -62,6 +63,7 @@ mod peace;
 mod plan;
 pub mod quorums;
 mod report;
+mod rot;
 mod run;
 mod scans;
 mod schedule;

@@ -51,6 +51,7 @@ pub(crate) fn nemesis(of: Profile, workload: Workload, prng: &mut Prng) -> Optio
             ..none
         }),
         Profile::Damaged => Some(NemesisConfig { crash: 4, pause: 3, ..none }),
+        Profile::Rot => Some(restarts(prng)),
         Profile::Leases => Some(NemesisConfig {
             gap: (ms(5), ms(100)),
             lasts: (ms(40), ms(prng.range(100, 300))),
@@ -72,6 +73,21 @@ pub(crate) fn nemesis(of: Profile, workload: Workload, prng: &mut Prng) -> Optio
                 NemesisConfig { gap: none.gap, lasts: none.lasts, ..NemesisConfig::default() };
             Some(if quiet_clock { NemesisConfig { clock_jump: 0, ..all } } else { all })
         }
+    }
+}
+
+/// Many short crashes: only a start finds what has rotted.
+fn restarts(prng: &mut Prng) -> NemesisConfig {
+    NemesisConfig {
+        gap: (ms(20), ms(prng.range(150, 600))),
+        lasts: (ms(20), ms(prng.range(100, 500))),
+        crash: 10,
+        crash_all: 1,
+        pause: 2,
+        isolate: 2,
+        clog: 1,
+        slow_disk: 1,
+        ..NemesisConfig::none()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::client::Probe;
 use crate::report::Verdict;
+use crate::rot::unrepaired;
 use crate::run::{PEACE, Run, TICK};
 use crate::setup::{Profile, Setup, Workload};
 use crate::workload::{Source, keys};
@@ -103,6 +104,9 @@ impl Run<'_> {
             let catalog = core.group(CATALOG_GROUP).and_then(|group| group.machine.as_catalog());
             if let Some(text) = catalog.and_then(|catalog| left_over(id, core, catalog)) {
                 return Some(text);
+            }
+            if let Some(replica) = catalog.and_then(|catalog| unrepaired(core, catalog)) {
+                return Some(format!("node {id} knows replica {replica} to be damaged still"));
             }
             for (partition, it) in catalog.into_iter().flat_map(Catalog::moves) {
                 if it.is_underway() {

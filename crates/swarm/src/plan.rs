@@ -55,8 +55,8 @@ impl Plan {
         let faults = faults(&draw, &prng);
         let mut requests = requests(&draw, &prng);
         if draw.moves {
-            // A replica in quarantine that is left alone has nobody to copy.
-            let least = if options.rebuilds { 2 } else { 1 };
+            // Of fewer replicas none may be lost.
+            let least = if draw.setup.profile == Profile::Rot { 3 } else { 1 };
             requests.extend(moves(&draw, (&faults, least), prng.fork(4)));
             requests.extend(choices(&draw, prng.fork(8)));
             if draw.setup.node.members.len() as u64 != draw.setup.world.nodes {

@@ -6,6 +6,7 @@ use crate::engines::Engines;
 use crate::judge::{Finding, Seen};
 use crate::plan::Plan;
 use crate::report::{Counters, Report, Verdict};
+use crate::rot::Rot;
 use crate::scans::Scan;
 use crate::setup::{Options, Profile, Setup};
 use crate::shadow::Shadow;
@@ -79,6 +80,7 @@ pub(crate) struct Run<'a> {
     pub(crate) prng: Prng,
     pub(crate) conns: u64,
     pub(crate) engines: Engines,
+    pub(crate) rot: Rot,
     pub(crate) scan: Scan,
     /// The requests of the plan that were made.
     pub(crate) asked: Vec<usize>,
@@ -204,6 +206,7 @@ impl<'a> Run<'a> {
             counters: Counters::default(),
             prng: Prng::new(plan.seed).fork(102),
             conns: 0,
+            rot: Rot::default(),
             scan: Scan::default(),
             engines: Engines::new(plan.seed, setup.node.planted),
             asked: Vec::new(),
@@ -280,6 +283,7 @@ impl<'a> Run<'a> {
             }
             Event::Down { node, why } => {
                 self.engines.gone(node);
+                self.let_rot(node);
                 self.deserted.retain(|link| link.node != node);
                 if let Why::BootFailed(reason) = why {
                     self.no_start(node, &reason)?;
@@ -292,6 +296,7 @@ impl<'a> Run<'a> {
                 }
             }
         }
+        self.watch_rot()?;
         self.watch
             .look(&self.world, (self.load, COMPARE), &mut self.counters)
             .map_err(Verdict::Unsafe)

@@ -37,11 +37,13 @@ pub enum Profile {
     Restored,
     /// Nodes of an older version are replaced one by one.
     Upgrades,
+    /// Bits flip in the logs of nodes that have crashed; pauses and cuts. Only on request.
+    Rot,
 }
 
 impl Profile {
     /// All but the calm one.
-    pub const FAULTY: [Profile; 12] = [
+    pub const FAULTY: [Profile; 13] = [
         Profile::Rough,
         Profile::Crashes,
         Profile::Partitions,
@@ -54,6 +56,7 @@ impl Profile {
         Profile::Leases,
         Profile::Restored,
         Profile::Upgrades,
+        Profile::Rot,
     ];
 
     /// How often it is drawn: what finds more bugs, more often.
@@ -61,7 +64,7 @@ impl Profile {
         match self {
             // On request, and drawn apart from the others.
             Profile::Calm | Profile::Damaged | Profile::Leases => 0,
-            Profile::Restored | Profile::Upgrades => 0,
+            Profile::Restored | Profile::Upgrades | Profile::Rot => 0,
             Profile::Rough | Profile::Clocks => 1,
             Profile::Partitions => 2,
             Profile::Mixed => 3,
@@ -185,6 +188,21 @@ impl Default for Options {
             pace: None,
             witness: true,
             story: 0,
+        }
+    }
+}
+
+impl Options {
+    /// Logs rot. In every third world members and partitions change, and every fourth has a witness.
+    pub fn rot(seed: u64) -> Options {
+        let always = seed.is_multiple_of(3).then_some(true);
+        Options {
+            profile: Some(Profile::Rot),
+            moves: always,
+            joins: always,
+            cuts: always,
+            witness_replica: seed.is_multiple_of(4),
+            ..Options::default()
         }
     }
 }

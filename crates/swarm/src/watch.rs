@@ -20,6 +20,8 @@ pub(crate) struct Watch {
     dropped: BTreeSet<GroupId>,
     /// On which node a replica is.
     places: BTreeMap<(GroupId, NodeId), NodeId>,
+    /// Replicas whose records were damaged: what they have held, their logs no longer tell.
+    excused: BTreeSet<(GroupId, NodeId)>,
     /// Per replica: the applied index whose durability was looked at, and the one whose digest was.
     looked: BTreeMap<(NodeId, GroupId), (u64, u64)>,
     /// What each node had been through at the last look.
@@ -144,6 +146,13 @@ impl Watch {
         Ok(())
     }
 
+    /// Records of these groups are damaged in the log of a node.
+    pub(crate) fn excuse(&mut self, node: NodeId, groups: storage::GroupMask) {
+        let touched =
+            self.places.iter().filter(|((group, _), at)| **at == node && groups.covers(*group));
+        self.excused.extend(touched.map(|(replica, _)| *replica));
+    }
+
     /// A node that starts again is looked at anew.
     pub(crate) fn restarted(&mut self, node: NodeId) {
         self.looked.retain(|(of, _), _| *of != node);
@@ -166,6 +175,9 @@ impl Watch {
         let holds = |id: &NodeId| {
             if forgets && *id == me {
                 return false;
+            }
+            if self.excused.contains(&(group, *id)) {
+                return true;
             }
             // Who was struck out and asked again may have a number for which this world has no place.
             let node =

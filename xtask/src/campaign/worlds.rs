@@ -19,16 +19,19 @@ pub(super) enum Worlds {
     Large,
     /// An operator has replicas rebuilt; every third seed is as `Members`.
     Rebuilds,
+    /// Bits flip in logs, and damaged replicas are replaced.
+    Rot,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 5] = [
+    const NAMED: [(Worlds, &str); 6] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
         (Worlds::Rebuilds, "--rebuilds"),
+        (Worlds::Rot, "--rot"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -41,6 +44,9 @@ impl Worlds {
     }
 
     pub(super) fn options(self, seed: u64) -> Options {
+        if self == Worlds::Rot {
+            return Options::rot(seed);
+        }
         if self == Worlds::Large {
             let workload = if seed % 4 == 3 { Workload::Collections } else { Workload::Bulk };
             let profile = (seed % 15 == 14).then_some(Profile::Damaged);
@@ -74,6 +80,9 @@ impl Worlds {
             }
             Worlds::Large => [&REQUIRED[..], &["damaged messages dropped"]].concat(),
             Worlds::Rebuilds => [&REQUIRED[..], &MEMBERS, &["replicas rebuilt"]].concat(),
+            Worlds::Rot => {
+                [&MEMBERS[..], &["logs damaged", "nodes repaired", "snapshots installed"]].concat()
+            }
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }
     }

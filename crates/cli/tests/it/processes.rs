@@ -14,6 +14,7 @@ mod moving;
 mod put_back;
 mod quorums;
 mod rebuild;
+mod repair;
 mod restart;
 mod tls;
 mod waiting;

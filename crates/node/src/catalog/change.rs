@@ -83,6 +83,11 @@ pub enum Change {
         /// Whether the members are those of before.
         given_up: bool,
     },
+    /// These replicas will never speak again.
+    Damaged {
+        /// Their ids.
+        replicas: Vec<NodeId>,
+    },
     /// It shall be no more: from now on it serves nobody.
     Drop {
         /// Its name.
@@ -167,6 +172,7 @@ wire_enum!(Change, version 1 {
     32 => Move { name, nodes },
     33 => Recall { name },
     34 => Moved { name, epoch, given_up },
+    35 => Damaged { replicas },
     40 => Drop { name },
     41 => Dropped { name, epoch },
     42 => Alter { name, contract },

@@ -45,8 +45,11 @@ pub struct Partition {
     pub number: u32,
     /// The group that serves it.
     pub group: GroupId,
-    /// Replica id and node of each member; while it moves, of those before and after.
+    /// Replica id and node of each member; while it moves, of those before and after. One for each node: a damaged
+    /// replica is not named while its successor is.
     pub members: Places,
+    /// Those that are damaged, in order, until a move has left them behind.
+    pub damaged: Places,
     /// Its newest move, if it was ever moved.
     pub newest_move: Option<Move>,
     /// Over quorums: the epoch of the copy by which keys last came from another partition; 0 if none ever did.
@@ -97,7 +100,15 @@ impl Served {
 impl Partition {
     /// One that was never moved.
     pub(super) fn new(name: String, number: u32, group: GroupId, members: Places) -> Partition {
-        Partition { name, number, group, members, newest_move: None, imported: 0 }
+        Partition {
+            name,
+            number,
+            group,
+            members,
+            damaged: Vec::new(),
+            newest_move: None,
+            imported: 0,
+        }
     }
 
     /// The node of a replica.

@@ -100,7 +100,7 @@ impl Catalog {
         self.partitions().map(|(_, partition)| fewest(partition)).min().unwrap_or(1)
     }
 
-    /// Whether a replica was a member and will never be one again. An id that this catalog has not given out yet is
+    /// Whether a replica was a member and will never speak again. An id that this catalog has not given out yet is
     /// not gone: after a start, the catalog is older for a while than what the node knew.
     pub(crate) fn is_gone(&self, partition: &Partition, replica: NodeId) -> bool {
         replica.0 < self.next_replica && partition.node_of(replica).is_none()
@@ -133,11 +133,11 @@ impl Catalog {
         Changed::Moving(nodes.len())
     }
 
-    /// Whether a partition is on these nodes and no other.
+    /// Whether a partition is on these nodes, sound, and on no other.
     fn is_on(&self, name: &str, nodes: &[NodeId]) -> bool {
         let named = self.partitions().find(|(_, partition)| partition.name == name);
         named.is_some_and(|(_, partition)| {
-            let here = |node: &NodeId| partition.replica_on(*node).is_some();
+            let here = |node: &NodeId| partition.sound_on(*node).is_some();
             nodes.len() == partition.members.len() && nodes.iter().all(here)
         })
     }
@@ -150,7 +150,7 @@ impl Catalog {
             (keyspace.contract.clone(), partition.expect("admitted").clone());
         let witness = self.witness_among((&contract, &partition), nodes).expect("admitted");
         let mut place = |node: NodeId| {
-            let stays = partition.replica_on(node);
+            let stays = partition.sound_on(node);
             (stays.unwrap_or_else(|| self.new_replica(&contract, Some(node) == witness)), node)
         };
         let mut to: Places = nodes.iter().map(|node| place(*node)).collect();
@@ -158,6 +158,7 @@ impl Catalog {
         let from = partition.members;
         let partition = self.partition_mut(name).expect("admitted");
         let new = to.iter().filter(|place| !from.contains(place));
+        partition.members.retain(|place| to.contains(place) || !nodes.contains(&place.1));
         partition.members.extend(new.copied().collect::<Places>());
         let founders = match partition.newest_move.take() {
             Some(before) => before.founders,
@@ -178,7 +179,7 @@ impl Catalog {
         }
     }
 
-    fn admit_move(&self, name: &str, wanted: &[NodeId]) -> Result<(), String> {
+    pub(super) fn admit_move(&self, name: &str, wanted: &[NodeId]) -> Result<(), String> {
         let (keyspace, partition) = self
             .partitions()
             .find(|(_, partition)| partition.name == name)
@@ -293,6 +294,7 @@ impl Catalog {
         };
         it.stage = if given_up { Stage::GivenUp } else { Stage::Done };
         partition.members = if given_up { it.from.clone() } else { it.to.clone() };
+        partition.damaged.retain(|place| partition.members.contains(place));
         self.count_replicas(name);
         self.owners_changed(name);
     }
@@ -317,6 +319,9 @@ impl Catalog {
             let mut all = it.from.iter().chain(&it.to);
             assert!(all.all(|(id, _)| id.0 < self.next_replica), "an id never given out");
             assert!(it.is_underway() || partition.members.len() == side.len(), "one too many");
+            let is_named =
+                |place| partition.members.contains(place) || partition.damaged.contains(place);
+            assert!(partition.serving().iter().all(is_named), "a sound replica is replaced");
         }
     }
 }

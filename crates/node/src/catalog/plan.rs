@@ -59,7 +59,7 @@ pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 impl Catalog {
     /// What is to be moved next, if nothing is on its way.
     pub fn next_move(&self, able: Able<'_>) -> Option<Planned> {
-        if self.moves().any(|(_, it)| it.is_underway()) {
+        if self.is_busy(able) {
             return None;
         }
         let loads = self.loads(able);
@@ -159,7 +159,8 @@ impl Catalog {
         let rests = |it: &Keyspace| it.active && it.reshard.is_none();
         let served =
             move |it: &Keyspace| rests(it) && !self.is_sealed(&it.name) && self.can_move(it);
-        self.partitions().filter(move |(it, _)| served(it))
+        self.partitions()
+            .filter(move |(it, partition)| served(it) && partition.move_underway().is_none())
     }
 
     /// Away from nodes that leave.
@@ -191,7 +192,7 @@ impl Catalog {
                 to.push(heir.or_else(|| self.register.roomiest(loads, &to, contract))?);
             }
             let planned = Planned { name: partition.name.clone(), from, to };
-            planned.preflight(keyspace, able).is_ok().then_some(planned)
+            planned.preflight((keyspace, partition), able).is_ok().then_some(planned)
         })
     }
 
@@ -204,7 +205,9 @@ impl Catalog {
             from.sort_by_key(|node| loads.get(node).map(|load| Reverse(load.relief())));
             let mut could =
                 from.iter().filter_map(|it| self.swapped((keyspace, partition), *it, target));
-            could.find(|it| zones(&it.to) > zones(&from) && it.preflight(keyspace, able).is_ok())
+            could.find(|it| {
+                zones(&it.to) > zones(&from) && it.preflight((keyspace, partition), able).is_ok()
+            })
         })
     }
 
@@ -230,7 +233,7 @@ impl Catalog {
                 });
                 let could = may_go.iter().filter_map(|(keyspace, it)| {
                     let planned = self.swapped((keyspace, it), *source, *target)?;
-                    planned.preflight(keyspace, able).is_ok().then_some((keyspace, planned))
+                    planned.preflight((keyspace, it), able).is_ok().then_some((keyspace, planned))
                 });
                 let first = could.min_by_key(|(keyspace, planned)| {
                     (uneven(keyspace), far(keyspace, &planned.name, *target))
@@ -323,7 +326,7 @@ fn far(keyspace: &Keyspace, partition: &str, node: NodeId) -> u128 {
     if tokens { distance(position(partition.as_bytes()), node) } else { 0 }
 }
 
-fn nodes(partition: &Partition) -> Vec<NodeId> {
+pub(super) fn nodes(partition: &Partition) -> Vec<NodeId> {
     partition.members.iter().map(|(_, node)| *node).collect()
 }
 

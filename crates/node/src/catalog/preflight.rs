@@ -1,7 +1,7 @@
 //! Whether enough nodes are up for a step of placement. Without them it would wait for ever, or stop its keyspace.
 
 use super::plan::Able;
-use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned};
+use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned, Stage};
 use crate::contract::Replication;
 use crate::quorum::is_leaderless;
 use protocol::quorum::majority;
@@ -11,19 +11,46 @@ fn nodes(places: &[(NodeId, NodeId)]) -> Vec<NodeId> {
     places.iter().map(|(_, node)| *node).collect()
 }
 
-/// Whether so many of the nodes of partition `name` are up.
-fn enough(name: &str, nodes: &[NodeId], needs: usize, up: Able<'_>) -> Result<(), String> {
-    let (heard, of) = (nodes.iter().filter(|node| up(**node)).count(), nodes.len());
-    if heard >= needs {
-        return Ok(());
+impl Partition {
+    /// Whether so many of these nodes are up, and have none of these replicas that is damaged.
+    fn enough(
+        &self,
+        (nodes, replicas): (&[NodeId], &[(NodeId, NodeId)]),
+        needs: usize,
+        up: Able<'_>,
+    ) -> Result<(), String> {
+        let is_able = |node: &&NodeId| up(**node) && !self.is_damaged(replicas, **node);
+        let (name, heard, of) = (&self.name, nodes.iter().filter(is_able).count(), nodes.len());
+        if heard >= needs {
+            return Ok(());
+        }
+        let mut nodes = nodes.to_vec();
+        nodes.sort_unstable();
+        let nodes = nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let able = if self.damaged.is_empty() { "up" } else { "up and not damaged" };
+        Err(format!(
+            "keyspace {name} would have no quorum: of its replicas on nodes {nodes} {heard} of {of} are {able}, and \
+             {needs} must agree"
+        ))
     }
-    let mut nodes = nodes.to_vec();
-    nodes.sort_unstable();
-    let nodes = nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    Err(format!(
-        "keyspace {name} would have no quorum: of its replicas on nodes {nodes} {heard} of {of} are up, and {needs} \
-         must agree"
-    ))
+
+    /// Whether its move waits for a replica that is silent or damaged: one that it goes to or, where nobody leads,
+    /// there is a witness or something is damaged, any that it needs.
+    pub(super) fn is_stalled(&self, keyspace: &Keyspace, up: Able<'_>) -> bool {
+        let Some(it) = self.move_underway().filter(|it| it.stage == Stage::Underway) else {
+            return false;
+        };
+        let mut new = it.to.iter().filter(|place| !it.from.contains(place));
+        let contract = &keyspace.contract;
+        let is_plain = !is_leaderless(contract.replication)
+            && contract.witness.is_none()
+            && self.damaged.is_empty();
+        // Voters do not change before their witness has caught up.
+        let mut witness = it.to.iter().filter(|(replica, _)| contract.is_witness(*replica));
+        new.any(|place| !up(place.1) || self.damaged.contains(place))
+            || witness.any(|place| self.damaged.contains(place))
+            || !is_plain && Planned::of(self, it).preflight((keyspace, self), up).is_err()
+    }
 }
 
 impl Planned {
@@ -32,7 +59,11 @@ impl Planned {
     }
 
     /// Why it could not be carried out.
-    pub(super) fn preflight(&self, keyspace: &Keyspace, up: Able<'_>) -> Result<(), String> {
+    pub(super) fn preflight(
+        &self,
+        (keyspace, partition): (&Keyspace, &Partition),
+        up: Able<'_>,
+    ) -> Result<(), String> {
         let (from, to) = (self.from.len(), self.to.len());
         let (before, after) = match keyspace.contract.replication {
             Replication::Abd { r, w, .. } => (from + 1 - usize::from(r.min(w)), usize::from(w)),
@@ -41,8 +72,17 @@ impl Planned {
             // A majority without the witness must hold what that has forgotten, whichever node has it.
             _ => (majority(from), majority(to) + usize::from(keyspace.contract.witness.is_some())),
         };
-        enough(&self.name, &self.from, before, up)?;
-        enough(&self.name, &self.to, after, up)
+        // A move that has yet to begin keeps no damaged replica, and waits for each that it makes instead.
+        let targets = partition.move_underway().map_or(&[][..], |it| &it.to);
+        partition.enough((&self.from, partition.serving()), before, up)?;
+        partition.enough((&self.to, targets), after, up)?;
+        match partition.damaged.iter().find(|(_, node)| self.to.contains(node) && !up(*node)) {
+            Some((_, node)) => Err(format!(
+                "keyspace {} is damaged on node {node}, which is silent: leave that node out",
+                self.name
+            )),
+            None => Ok(()),
+        }
     }
 }
 
@@ -59,14 +99,14 @@ impl Catalog {
             let group = partition.group;
             if let Some(it) = partition.move_underway().filter(|_| !self.is_moving(group)) {
                 let planned = Planned::of(partition, it);
-                planned.preflight(keyspace, up)?;
+                planned.preflight((keyspace, partition), up)?;
                 begun.push(planned);
             }
             if keyspace.reshard.as_ref().is_some_and(|it| [it.from, it.to].contains(&group))
                 && self.get(&keyspace.name).is_some_and(|it| it.reshard.is_none())
             {
                 let nodes = nodes(&partition.members);
-                enough(&partition.name, &nodes, majority(nodes.len()), up)?;
+                partition.enough((&nodes, &partition.members), majority(nodes.len()), up)?;
                 self.foresee_handover(keyspace, up)?;
             }
         }
@@ -98,16 +138,17 @@ impl Catalog {
         }
     }
 
-    /// A partition whose move waits for a silent node, and holds up all others: one that it goes to or, where nobody
-    /// leads or there is a witness, any that it needs.
-    pub(crate) fn stalled(&self, up: Able<'_>) -> Option<&Partition> {
-        self.partitions().find_map(|(keyspace, partition)| {
-            let it = partition.move_underway().filter(|it| it.stage == super::Stage::Underway)?;
-            let is_lost = it.to.iter().any(|place| !it.from.contains(place) && !up(place.1));
-            let contract = &keyspace.contract;
-            let lacks = (is_leaderless(contract.replication) || contract.witness.is_some())
-                && Planned::of(partition, it).preflight(keyspace, up).is_err();
-            (is_lost || lacks).then_some(partition)
+    /// Whether a move is under way that others wait for. Not one of a damaged partition without a majority: only its
+    /// leader could end it, and it may never have one again.
+    pub(crate) fn is_busy(&self, up: Able<'_>) -> bool {
+        self.moves().filter(|(_, it)| it.is_underway()).any(|(partition, Move { from, .. })| {
+            partition.damaged.is_empty()
+                || partition.enough((&nodes(from), from), majority(from.len()), up).is_ok()
         })
+    }
+
+    /// A partition whose move cannot go on, and holds up all others.
+    pub(crate) fn stalled(&self, up: Able<'_>) -> Option<&Partition> {
+        self.partitions().find(|(keyspace, it)| it.is_stalled(keyspace, up)).map(|(_, it)| it)
     }
 }

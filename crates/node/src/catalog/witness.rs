@@ -101,13 +101,15 @@ impl Catalog {
         }
     }
 
-    /// Whether a node that leaves waits for `node`: with a witness, three or four replicas move only if all are up.
+    /// Whether a node that leaves waits for `node`: with a witness, three or four replicas move only if all are up;
+    /// and a damaged one is replaced on the way.
     pub(crate) fn holds_up_leaving(&self, node: NodeId) -> bool {
         let is_left =
             |it: &Partition| self.register.leaving().any(|other| it.replica_on(other).is_some());
         let mut shared = self.partitions().filter(|(_, it)| it.replica_on(node).is_some());
         shared.any(|(keyspace, it)| {
-            keyspace.contract.witness.is_some() && it.members.len() < 5 && is_left(it)
+            let needs_all = keyspace.contract.witness.is_some() && it.members.len() < 5;
+            (needs_all || it.sound_on(node).is_none()) && is_left(it)
         })
     }
 

@@ -26,7 +26,8 @@ pub(crate) fn predict(keyspace: &Keyspace, sides: Vec<BTreeSet<NodeId>>) -> Opti
         let mut side = Side { nodes, reads: BTreeSet::new(), writes: BTreeSet::new() };
         for (nth, partition) in keyspace.partitions.iter().enumerate() {
             let members = partition.serving();
-            let here = members.iter().filter(|(_, node)| side.nodes.contains(node)).count();
+            let sound = members.iter().filter(|place| !partition.damaged.contains(place));
+            let here = sound.filter(|(_, node)| side.nodes.contains(node)).count();
             // Others stand in for owners that cannot be reached.
             let here = if keyspace.contract.is_sloppy() { side.nodes.len() } else { here };
             let reach = keyspace.contract.reach(members.len())?;

@@ -378,7 +378,12 @@ impl Node {
                 Some(lost) => {
                     format!("no quorum: keyspace {name} is damaged here at {}", lost.place)
                 }
-                None => format!("no quorum: keyspace {name} has no member that answers"),
+                None => match self.catalog().partition(group).and_then(super::show::damaged) {
+                    Some(nodes) => {
+                        format!("no quorum: keyspace {name} is damaged (nodes: {nodes})")
+                    }
+                    None => format!("no quorum: keyspace {name} has no member that answers"),
+                },
             },
         }
     }

@@ -266,6 +266,7 @@ impl Node {
         self.drive_declarations(now, out);
         self.drive_moves(now, out);
         self.drive_nodes(now, out);
+        self.drive_repairs(now, out);
     }
 
     /// Connections whose wait for the catalog is over.

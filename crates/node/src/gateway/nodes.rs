@@ -140,7 +140,11 @@ impl Node {
         let held = self.catalog().partitions().map(|(_, partition)| partition);
         for partition in held.filter(|it| it.replica_on(node).is_some()) {
             let of = partition.members.len();
-            let heard = partition.members.iter().filter(|(_, at)| up(*at)).count();
+            let heard = partition
+                .members
+                .iter()
+                .filter(|(_, at)| up(*at) && !partition.is_damaged(partition.serving(), *at))
+                .count();
             let needs = protocol::quorum::majority(of);
             if heard < needs {
                 return Err(Reply::err(format!(

@@ -12,6 +12,14 @@ fn row(name: &str, value: impl AsRef<[u8]>) -> (String, Reply) {
     (name.into(), Reply::bulk(value))
 }
 
+/// The nodes whose replicas are damaged, if any are.
+pub(super) fn damaged(partition: &Partition) -> Option<String> {
+    let mut places = partition.damaged.clone();
+    places.sort_unstable_by_key(|(_, node)| *node);
+    places.dedup_by_key(|(_, node)| *node); // A successor may be damaged too.
+    (!places.is_empty()).then(|| listed(&places, " "))
+}
+
 impl Node {
     /// A keyspace by its name, or one of several partitions by its own.
     pub(super) fn show(&self, now: Now, name: &str) -> Reply {
@@ -99,6 +107,7 @@ impl Node {
             ("leader".into(), self.led_by(partition).map_or(Reply::Null, Reply::bulk)),
         ];
         rows.extend(self.witness(partition).map(|node| row("witness", node.to_string())));
+        rows.extend(damaged(partition).map(|nodes| row("damaged", nodes)));
         rows.extend(self.progress(partition).map(|text| row("move", text)));
         if let Some(group) = self.groups.get(&partition.group) {
             let (heard, of, needs) = group.quorum(now);
@@ -116,6 +125,10 @@ impl Node {
         let moving = self.progress(partition).map_or(String::new(), |text| format!("; {text}"));
         let witness =
             self.witness(partition).map_or(String::new(), |it| format!(" (witness {it})"));
-        format!("on {}{witness}, led by {leader}{moving}", listed(partition.serving(), " "))
+        let damaged = damaged(partition).map_or(String::new(), |it| format!(" (damaged {it})"));
+        format!(
+            "on {}{witness}{damaged}, led by {leader}{moving}",
+            listed(partition.serving(), " ")
+        )
     }
 }

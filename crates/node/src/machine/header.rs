@@ -7,7 +7,7 @@ use crate::restore::Loading;
 use crate::session::Sessions;
 use alloc::collections::BTreeMap;
 use data::Db;
-use stdx::{Bytes, Mutant, Planted, WallClock};
+use stdx::{Bytes, Mutant, NodeId, Planted, WallClock};
 use storage::Lookup;
 use wire::{Reader, Wire, WireError, wire_enum};
 
@@ -101,6 +101,12 @@ enum Header {
         /// All else, as one of the above.
         header: Bytes,
     },
+    /// A catalog that knows of damaged replicas.
+    Damaged {
+        replicas: Vec<NodeId>,
+        /// All else, as one of the above.
+        header: Bytes,
+    },
 }
 
 wire_enum!(Header, version 1 {
@@ -114,6 +120,7 @@ wire_enum!(Header, version 1 {
     60 => Awaited { waiters, header },
     70 => Shared { shared, header },
     71 => Imported { imports, header },
+    72 => Damaged { replicas, header },
     31 => Moved { applied, time, sessions, fences, removals, loading, moved },
 });
 
@@ -170,7 +177,7 @@ impl Machine {
         }
     }
 
-    /// A header as bytes, with what clients have told the catalog, and where keys have come from.
+    /// A header as bytes, with what clients have told the catalog, where keys have come from, and what is damaged.
     fn with_shared(&self, header: &Header) -> Vec<u8> {
         let header = wire::encode(header);
         let header = match self.as_catalog().and_then(Catalog::shared) {
@@ -179,9 +186,13 @@ impl Machine {
                 wire::encode(&Header::Shared { shared: shared.clone(), header: header.into() })
             }
         };
-        match self.as_catalog().map(Catalog::imports).filter(|it| !it.is_empty()) {
+        let header = match self.as_catalog().map(Catalog::imports).filter(|it| !it.is_empty()) {
             None => header,
             Some(imports) => wire::encode(&Header::Imported { imports, header: header.into() }),
+        };
+        match self.as_catalog().map(Catalog::damaged).filter(|it| !it.is_empty()) {
+            None => header,
+            Some(replicas) => wire::encode(&Header::Damaged { replicas, header: header.into() }),
         }
     }
 
@@ -200,7 +211,11 @@ impl Machine {
     /// A state from a snapshot's first chunk, to be completed by [`Machine::load`]. `db` is empty.
     pub fn stage(first: &[u8], db: Db, planted: Planted) -> Result<Machine, WireError> {
         let (mut waiters, mut shared) = (Waiters::default(), Shared::default());
-        let (imports, header) = match Header::decode(&mut Reader::new(first))? {
+        let (damaged, header) = match Header::decode(&mut Reader::new(first))? {
+            Header::Damaged { replicas, header } => (replicas, wire::decode_all(&header)?),
+            header => (Vec::new(), header),
+        };
+        let (imports, header) = match header {
             Header::Imported { imports, header } => (imports, wire::decode_all(&header)?),
             header => (BTreeMap::new(), header),
         };
@@ -216,7 +231,10 @@ impl Machine {
             header => header,
         };
         let (applied, time, sessions, mut state) = match header {
-            Header::Awaited { .. } | Header::Shared { .. } | Header::Imported { .. } => {
+            Header::Awaited { .. }
+            | Header::Shared { .. }
+            | Header::Imported { .. }
+            | Header::Damaged { .. } => {
                 return Err(WireError::Invalid("header within a header"));
             }
             Header::Catalog { applied, time, sessions, mut catalog } => {
@@ -254,6 +272,7 @@ impl Machine {
             State::Catalog(catalog) => {
                 catalog.set_shared(shared);
                 catalog.set_imports(&imports);
+                catalog.note_damaged(&damaged);
             }
         }
         Ok(Machine { applied, time, sessions, state, published: Vec::new(), planted })

@@ -293,7 +293,7 @@ impl Node {
             })
             .collect();
         for info in missing {
-            if self.is_lost_before_it_begins(&info, out) {
+            if self.is_lost_before_it_begins(now, &info, out) {
                 continue;
             }
             out.persist(Record::Created(Box::new(info.clone())));

@@ -242,11 +242,13 @@ fn atoll_reaches_no_key_that_its_user_may_not() {
         "ATOLL BEATEN cart",
         "ATOLL BACKUP BEGIN default",
         "ATOLL RESTORE STATUS default",
+        "ATOLL REBUILD default",
     ] {
         assert_eq!(trio.run(0, 2, &[line]), KEY, "{line}");
     }
     assert_eq!(trio.run(0, 1, &["ACL SETUSER u %R~*"]), "+OK");
     assert!(trio.run(0, 2, &["ATOLL BACKUP BEGIN default"]).contains("cluster"));
     assert_eq!(trio.run(0, 2, &["ATOLL RESTORE STATUS default"]), KEY);
+    assert_eq!(trio.run(0, 2, &["ATOLL REBUILD default"]), KEY);
     assert_eq!(trio.run(0, 2, &["ATOLL BEATEN cart REPLAY x"]), KEY);
 }

@@ -196,6 +196,7 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ("names", Operation::Names { keyspace: keyspace(), slice: range(), at: 7, bytes: 9 }),
         ("discard", Operation::Discard { epoch, keys: vec![bytes("k")], last: true }),
         ("tally", Operation::Tally { keyspace: keyspace(), beside: range(), at: 7 }),
+        ("damaged", damaged()),
         (
             "alter without",
             Operation::Catalog(Box::new(Change::AlterWithout {
@@ -303,6 +304,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("handed", Content::Handed { ticket: 8, given: Some(given) }),
         ("relayed", Content::Relayed { from: NodeId(2), to: NodeId(3), wrapped: bytes("packet") }),
         ("unheard", Content::Unheard),
+        ("damaged", Content::Damaged { replicas: vec![NodeId(2)] }),
         (
             "published",
             Content::Published {
@@ -415,8 +417,13 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
         ("resharding", after(catalog(), cuts().swap_remove(0).1)),
         ("shared", after(catalog(), Operation::Catalog(Box::new(settings())))),
         ("awaited", after(keyspace(), waits().swap_remove(0).1)),
+        ("damaged", after(catalog(), damaged())),
         ("imported", after(Machine::catalog(imported, Planted::NONE), Operation::Tick)),
     ]
+}
+
+fn damaged() -> Operation {
+    Operation::Catalog(Box::new(Change::Damaged { replicas: vec![NodeId(2)] }))
 }
 
 #[test]

@@ -75,7 +75,8 @@ fn a_replica_whose_creation_is_damaged_is_not_created_again() {
 
 /// The only record that says that a replica exists is damaged; its votes and entries are not.
 fn is_created_again(planted: Planted) -> bool {
-    let mut trio = Trio::with(64 << 10, small(1 << 20));
+    let config = |n| repairs::by_hand(small(1 << 20)(n));
+    let mut trio = Trio::with(64 << 10, config);
     assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
     for _ in 0..50 {
         trio.turn();
@@ -101,7 +102,7 @@ fn is_created_again(planted: Planted) -> bool {
     disk.inject(Fault::BitFlip { file, bit: (at * 8) as u64 });
     let now = Now { mono: Instant(trio.now), wall: WallClock(1_000_000), ..Now::default() };
     let log = LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() };
-    let config = Config { planted, ..small(1 << 20)(n as u64 + 1) };
+    let config = Config { planted, ..config(n as u64 + 1) };
     let opened = crate::open(disk, log, config, now, Prng::new(7)).unwrap();
     assert!(!opened.events.is_empty(), "the operator is told");
     trio.nodes.insert(n, (opened.host, opened.log));

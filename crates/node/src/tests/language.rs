@@ -15,6 +15,8 @@
 //! | `crash 2`, `resign 2` | its power fails; it hears SIGTERM |
 //! | `start 2` | on its own disk; or `empty`, on its `copy`, with `level=6` |
 //! | `copy 2` | takes a copy of its disk |
+//! | `rot 2` | a bit flips where the log of a node that is down first says `rotten` |
+//! | `show 1 a` | what KEYSPACE SHOW at a node says of replicas, damage and moves |
 //! | `disk 2 200` | its writes take so many milliseconds |
 //! | `isolate 2`, `heal` | nothing comes from it or gets to it; all hear each other |
 //! | `cut 2 3` | these two do not hear each other |
@@ -133,6 +135,8 @@ impl Story {
                     Box::new(configure(cluster.nodes.len() as u64, options, self.planted));
                 cluster.start(place(n));
             }
+            ["rot", n] => cluster.rot(place(n)),
+            ["show", n, name] => return vec![cluster.shown(place(n), name)],
             ["disk", n, millis] => cluster.delays[place(n)] = number(millis),
             ["isolate", n] => {
                 let (one, all) = (NodeId(number(n)), (1..=cluster.nodes.len() as u64).map(NodeId));
@@ -188,6 +192,18 @@ impl Cluster {
         format!("{line}: {}", self.answers(n))
     }
 
+    fn rot(&mut self, n: usize) {
+        let disk = self.down[n].take().expect("it is down");
+        self.down[n] = Some(repairs::rot(disk, LogConfig::default()));
+    }
+
+    fn shown(&mut self, n: usize, name: &str) -> String {
+        self.answer(n, &format!("KEYSPACE SHOW {name}"));
+        let words: Vec<&str> = self.heard[n].split("\r\n").collect();
+        let rows = words.windows(3).filter(|it| ["replicas", "damaged", "move"].contains(&it[0]));
+        rows.map(|it| format!("{} {}", it[0], it[2])).collect::<Vec<_>>().join("; ")
+    }
+
     fn answers(&self, n: usize) -> String {
         self.heard[n].replace("\r\n", " ").trim_end().into()
     }
@@ -240,6 +256,8 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::IgnoreZone, include_str!("../../testdata/scripts/zones.txt")),
         (Mutant::IgnoreSlowness, include_str!("../../testdata/scripts/slow_node.txt")),
         (Mutant::HearRestored, include_str!("../../testdata/scripts/lost_disk.txt")),
+        (Mutant::HideDamage, include_str!("../../testdata/scripts/damaged.txt")),
+        (Mutant::LeaveToAnybody, include_str!("../../testdata/scripts/left_alone.txt")),
         (Mutant::BackupTorn, include_str!("../../testdata/scripts/backup.txt")),
         (Mutant::ServePartial, include_str!("../../testdata/scripts/backup.txt")),
         (Mutant::WitnessForgets, include_str!("../../testdata/scripts/witness.txt")),

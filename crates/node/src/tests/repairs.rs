@@ -1,4 +1,5 @@
-//! A replica whose records are damaged is replaced by moving its keyspace away and back. The damage stays in the log.
+//! What a start makes of damage, which stays in the log. Replicas are replaced by hand here, one step at a time; how it
+//! goes by itself the scripts `damaged*.txt` tell.
 
 use super::hostile::small;
 use super::*;
@@ -9,10 +10,24 @@ use stdx::Mutant;
 /// The group of the first keyspace that is declared.
 const X: u64 = 2;
 
-fn rot(mut disk: SimDisk, _: LogConfig) -> SimDisk {
+/// Nobody repairs anything.
+pub(super) fn by_hand(config: Config) -> Config {
+    Config { level: crate::level::REPAIRS - 1, ..config }
+}
+
+fn third() -> Config {
+    by_hand(small(1 << 20)(3))
+}
+
+/// Flips a bit where the log first says `rotten`.
+pub(super) fn rot(disk: SimDisk, _: LogConfig) -> SimDisk {
+    flip(disk, b"rotten")
+}
+
+fn flip(mut disk: SimDisk, bytes: &[u8]) -> SimDisk {
     let find = |slot| {
         let file = format!("wal-{slot:06}");
-        let at = disk.content(&file)?.windows(6).position(|it| it == b"rotten")?;
+        let at = disk.content(&file)?.windows(bytes.len()).position(|it| it == bytes)?;
         Some((file, at))
     };
     let (file, at) = (1..6).find_map(find).expect("it was written");
@@ -22,7 +37,7 @@ fn rot(mut disk: SimDisk, _: LogConfig) -> SimDisk {
 
 impl Trio {
     fn with_x(contract: &str, nodes: &str) -> Trio {
-        let mut trio = Trio::with(256 << 10, small(1 << 20));
+        let mut trio = Trio::with(256 << 10, |n| by_hand(small(1 << 20)(n)));
         assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE x REPLICATION {contract}")]), "+OK");
         trio.run(0, 1, &[&format!("KEYSPACE MOVE x TO {nodes}")]); // Unless it is there.
         trio.turns(3_000);
@@ -42,7 +57,14 @@ impl Trio {
     }
 
     fn restart_third(&mut self, planted: Planted, change: fn(SimDisk, LogConfig) -> SimDisk) {
-        self.restart_on(2, Config { planted, ..small(1 << 20)(3) }, change);
+        self.restart_on(2, Config { planted, ..third() }, change);
+        self.turns(2_000);
+    }
+
+    /// So many times 100 kB.
+    fn fill_default(&mut self, times: usize) {
+        let line = format!("SET a {}", "v".repeat(100_000));
+        (0..times).for_each(|_| assert_eq!(self.run(0, 1, &[&line]), "+OK"));
         self.turns(2_000);
     }
 
@@ -96,6 +118,51 @@ fn damage_to_the_new_replica_counts() {
     assert_eq!(trio.lost(), [X]);
 }
 
+/// A real bug: the replica came back empty, under its old id, and voted.
+#[test]
+fn a_replica_stays_lost_when_the_damage_is_released() {
+    for planted in [Planted::NONE, Planted::one(Mutant::ForgetDamage)] {
+        let mut trio = Trio::with_x("raft N=3", "1,2,3");
+        trio.fill_default(12); // Until it has a snapshot.
+        trio.restart_third(planted, rot);
+        assert_eq!(trio.lost(), [X]);
+        for line in ["ACL SETUSER u", "SET a 1", "SET a 2"] {
+            assert_eq!(trio.run(0, 1, &[line]), "+OK"); // The catalog gets one, too.
+            trio.turns(2_000);
+        }
+        trio.restart_third(planted, |disk, _| disk);
+        assert_eq!(trio.lost() == [X], planted == Planted::NONE);
+    }
+}
+
+/// Flips a bit of the record that created the replica of `x`.
+fn rot_creation(disk: SimDisk, config: LogConfig) -> SimDisk {
+    let (mut log, _) = Log::open(disk, config).unwrap();
+    let mut created = Vec::new();
+    let mut look = |_, _, bytes: &[u8]| {
+        if matches!(wire::decode_all(bytes), Ok(Record::Created(_))) {
+            created = bytes.to_vec();
+        }
+    };
+    log.replay(&mut look).unwrap();
+    flip(log.into_disk(), &created)
+}
+
+/// Found by a review. Node 3 does not hear that the entries which declare `x` are committed, while `default` goes on.
+#[test]
+fn so_does_one_of_which_only_the_damage_tells() {
+    for planted in [Planted::NONE, Planted::one(Mutant::ReleaseUnclaimedDamage)] {
+        let mut trio = Trio::with_x("raft N=3", "1,2,3");
+        trio.loses = |it| matches!(it, crate::Content::Raft { group: 0, to: NodeId(3), .. });
+        trio.restart_third(planted, rot_creation);
+        assert_eq!(trio.lost(), []);
+        trio.fill_default(60);
+        trio.loses = |_| false;
+        trio.restart_third(planted, |disk, _| disk);
+        assert_eq!(trio.lost() == [X], planted == Planted::NONE);
+    }
+}
+
 /// Every 62nd group has the same tag in the log.
 #[test]
 fn a_partition_that_is_declared_afterwards_is_not_damaged() {
@@ -133,7 +200,7 @@ fn x_first(disk: SimDisk, config: LogConfig) -> SimDisk {
 fn damage_before_the_first_record_that_can_be_read_counts() {
     let mut trio = Trio::with_x("raft N=3", "1,2,3");
     trio.restart_third(Planted::NONE, |disk, _| disk); // Writes that `Base`.
-    trio.restart_on(2, small(1 << 20)(3), |disk, config| rot(x_first(disk, config), config));
+    trio.restart_on(2, third(), |disk, config| rot(x_first(disk, config), config));
     assert_eq!(trio.lost(), [X]);
 }
 

@@ -1,6 +1,7 @@
 //! What is damaged between two disks, or between a proposal and its log, is never applied.
 
 use super::hostile::small;
+use super::repairs::by_hand;
 use super::*;
 use crate::message::Record;
 use crate::{Content, DEFAULT_GROUP};
@@ -129,12 +130,12 @@ fn a_command_damaged_on_its_way_is_sent_again() {
 
 #[test]
 fn a_replica_whose_log_lies_serves_no_more() {
-    serves_no_more(config);
+    serves_no_more(|n| by_hand(config(n)));
 }
 
 #[test]
 fn nor_does_one_with_its_table_on_disk() {
-    serves_no_more(|n| on_disk(config(n)));
+    serves_no_more(|n| by_hand(on_disk(config(n))));
 }
 
 fn serves_no_more(config: fn(u64) -> Config) {
@@ -165,6 +166,21 @@ fn serves_no_more(config: fn(u64) -> Config) {
     trio.moved();
     assert_eq!(trio.damaged(n), None);
     assert_eq!(trio.run(n, 1, &["READONLY", "GET k3", "READWRITE"]), "+OK $7 value-3 +OK");
+}
+
+/// It is found while the node runs, not by its start.
+#[test]
+fn a_replica_whose_log_lies_is_replaced() {
+    let mut trio = Trio::new();
+    assert_eq!(trio.run(0, 1, &["SET k value-1"]), "+OK");
+    trio.turns(500);
+    let n = trio.follower(DEFAULT_GROUP);
+    let id = |trio: &Trio| trio.nodes[n].0.core().groups[&DEFAULT_GROUP].info.replica;
+    let before = id(&trio);
+    assert_eq!(trio.restart_on(n, config(n as u64 + 1), rewritten), []);
+    trio.turns(4_000);
+    assert!(id(&trio) > before && trio.damaged(n).is_none());
+    assert_eq!(trio.run(n, 1, &["READONLY", "GET k"]), "+OK $7 value-1");
 }
 
 /// The same with the check left out: the replica applies what nobody proposed.

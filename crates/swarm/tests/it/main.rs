@@ -12,6 +12,7 @@ mod promises;
 mod quorums;
 mod rates;
 mod rebuilds;
+mod rot;
 mod scripts;
 mod seeds;
 mod sessions;

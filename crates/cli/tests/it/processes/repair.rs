@@ -1,0 +1,35 @@
+//! A byte changes in a node's log, and the node gets a new replica while the keyspace is written.
+
+use crate::cluster::Cluster;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
+#[test]
+fn a_damaged_replica_is_replaced() {
+    let mut cluster = Cluster::start("");
+    let node = cluster.leader() % 3 + 1;
+    // Without the third node each write waits for this one, and has a batch to itself.
+    let third = node % 3 + 1;
+    cluster.kill(third);
+    let mut client = cluster.client(node);
+    for line in ["KEYSPACE CREATE a", "SET a:1 before", "SET a:2 rotten", "SET a:3 after"] {
+        assert_eq!(client.text(line), "OK");
+    }
+    cluster.kill(node);
+    let log = File::options().read(true).write(true).open(cluster.folder(node).join("wal-000001"));
+    let (log, mut head) = (log.expect("its first segment"), vec![0; 1 << 20]);
+    log.read_exact_at(&mut head, 0).expect("a segment is longer");
+    let at = head.windows(6).position(|it| it == b"rotten").expect("it was acknowledged");
+    log.write_all_at(b"g", at as u64).expect("a file of our own");
+    cluster.launch(third);
+    cluster.launch(node);
+    cluster.wait_ready(node);
+    let (mut own, mut count) = (cluster.client(node), 0);
+    while !own.text("KEYSPACE SHOW a").contains("1 2 3 -> 1 2 3: done") {
+        count += 1;
+        assert_eq!(own.text("INCR a:count"), count.to_string());
+        assert!(count < 1_000_000, "{}", cluster.last_words());
+    }
+    assert_eq!(own.text("READONLY"), "OK");
+    assert_eq!(own.text("GET a:2"), "rotten");
+}

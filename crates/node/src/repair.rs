@@ -1,0 +1,92 @@
+//! A damaged replica under Raft is replaced by a new one on the same node, and nobody has to ask for it.
+//!
+//! | who | does what |
+//! | --- | --- |
+//! | its node | notes the loss (`damage`); when that is durable, tells the catalog's leader until the catalog knows |
+//! | the catalog's leader | moves the partition to the nodes that it is on, once those that are sound can agree |
+//! | all | as in any move (`moves`), which gives a damaged replica's node a new one (`catalog::damage`) |
+//!
+//! **Why a new replica.** The old one has forgotten votes and acknowledgements. Filled again under its id, it could
+//! help to elect a leader that lacks what it once helped to commit (Alagappan et al., *Protocol-Aware Recovery for
+//! Consensus-Based Storage*, FAST 2018). To Raft it has crashed for good, and another joins.
+
+use crate::catalog::{CATALOG_GROUP, Change, Stage};
+use crate::message::{Content, Replica};
+use crate::proposal::{Body, Operation};
+use crate::quorum::is_leaderless;
+use crate::state::{Node, Timer};
+use protocol::Effects;
+use stdx::{Mutant, NodeId, Now};
+
+/// In election timeouts: after a move that was given up no repair begins for so long. An operator may want the
+/// partition elsewhere, and a disk that spoils each new replica must not keep a leader sending.
+const RESPITE: u32 = 20;
+
+impl Node {
+    /// Takes the steps that are this node's; looks again after an election timeout, if some may be left.
+    pub(crate) fn drive_repairs(&mut self, now: Now, out: &mut Effects<Node>) {
+        if self.level < crate::level::REPAIRS {
+            return;
+        }
+        let group = &self.groups[&CATALOG_GROUP];
+        let replicas = self.unreported();
+        let repairs = group.raft.is_leading() && !self.catalog().damaged().is_empty();
+        let again = (repairs || !replicas.is_empty()).then(|| now.mono + self.config.election.1);
+        self.timers.set(Timer::Repair, again);
+        if let Some(leader) = group.leader_node().filter(|_| !replicas.is_empty()) {
+            // A promise that they never speak again, though the next start may find nothing wrong with them.
+            out.send(leader, self.packet(Content::Damaged { replicas }));
+        }
+        if repairs {
+            self.repair_next(now, out);
+        }
+    }
+
+    fn repair_next(&mut self, now: Now, out: &mut Effects<Node>) {
+        let until = now.mono + self.config.election.1 * RESPITE;
+        let recalled = self.catalog().moves().filter(|(_, it)| it.stage == Stage::Recalled);
+        let recalled: Vec<_> = recalled.map(|(partition, _)| (partition.group, until)).collect();
+        self.unrepaired_until.extend(recalled);
+        self.unrepaired_until.retain(|_, until| *until > now.mono);
+        // With nothing on its way, a step meets the very catalog for which it was chosen.
+        let group = &self.groups[&CATALOG_GROUP];
+        if group.machine.applied() < group.raft.last_index() {
+            return;
+        }
+        let up = |node| node == self.identity.node || self.answers(now, node);
+        let is_due = |group| !self.unrepaired_until.contains_key(&group);
+        if let Some(change) = self.catalog().next_repair(&up, is_due, self.config.planted) {
+            self.propose_change(now, change, out);
+        }
+    }
+
+    /// The replicas that are damaged here, and that the catalog still counts on.
+    fn unreported(&self) -> Vec<NodeId> {
+        let is_news = |info: &&Replica| {
+            let partition = self.catalog().partition(info.group);
+            !is_leaderless(info.keyspace.contract.replication)
+                && partition.is_some_and(|it| it.counts_on(info.replica))
+                && !self.config.planted.is(Mutant::HideDamage)
+        };
+        self.damaged().filter(is_news).map(|info| info.replica).collect()
+    }
+
+    /// A node says which of its replicas are damaged.
+    pub(crate) fn hear_damaged(
+        &mut self,
+        now: Now,
+        replicas: Vec<NodeId>,
+        out: &mut Effects<Node>,
+    ) {
+        if self.catalog().partitions().any(|(_, it)| replicas.iter().any(|id| it.counts_on(*id))) {
+            self.propose_change(now, Change::Damaged { replicas }, out);
+        }
+    }
+
+    /// Once, if the catalog is led here. Whoever wants the change looks later whether it was made.
+    pub(crate) fn propose_change(&mut self, now: Now, change: Change, out: &mut Effects<Node>) {
+        let body =
+            Body { session: None, epoch: 0, operation: Operation::Catalog(Box::new(change)) };
+        let _ = self.propose(now, CATALOG_GROUP, vec![body], out);
+    }
+}

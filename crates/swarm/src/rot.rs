@@ -1,0 +1,114 @@
+//! Bits flip in the logs of nodes that are down ([`Profile::Rot`]). The replicas that are touched must never speak
+//! again, and new ones must take their places.
+//!
+//! Progress is promised while a majority is sound, so one node rots at a time: as often as it goes down, which also
+//! hits the replicas that replace others. Once all is repaired it may be another's turn. Left out is what ends a whole
+//! node, as `Restored` does: damage to the catalog, to the node's own records, or to the last batch.
+
+use crate::report::Verdict;
+use crate::run::Run;
+use crate::setup::Profile;
+use node::{CATALOG_GROUP, Catalog, GroupId, NODE_RECORDS, Node};
+use sim::disk::{Crash, Fault};
+use sim::{SimDisk, What};
+use std::collections::BTreeSet;
+use stdx::{NodeId, Prng};
+use storage::{GroupMask, Log, LogConfig};
+
+/// So many bits are tried: most of a log's files is zeros, or released.
+const TRIES: usize = 24;
+
+/// What has rotted so far.
+#[derive(Debug, Default)]
+pub(crate) struct Rot {
+    /// The node whose damage is not repaired yet.
+    victim: Option<NodeId>,
+    /// All that ever were.
+    victims: BTreeSet<NodeId>,
+    /// Replicas that their nodes have found damaged.
+    lost: BTreeSet<(GroupId, NodeId)>,
+    /// How far any node has applied the catalog: one that is behind does not know what it lacks.
+    newest: u64,
+}
+
+impl Rot {
+    /// Whether a node has reason to speak of damage.
+    pub(crate) fn has_touched(&self, node: NodeId) -> bool {
+        self.victims.contains(&node)
+    }
+
+    fn is_repaired(&self, core: &Node) -> bool {
+        let machine = core.group(CATALOG_GROUP).map(|group| &group.machine);
+        let catalog =
+            machine.filter(|it| it.applied() == self.newest).and_then(|it| it.as_catalog());
+        catalog.is_some_and(|catalog| unrepaired(core, catalog).is_none())
+    }
+}
+
+/// A replica that this node knows to be damaged.
+pub(crate) fn unrepaired(core: &Node, catalog: &Catalog) -> Option<NodeId> {
+    core.damaged().map(|info| info.replica).chain(catalog.damaged()).next()
+}
+
+/// A flip that a start would take for damage to keyspaces only, whatever of the disk is not synced; and to which.
+fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, GroupMask)> {
+    let mut trial = disk.clone();
+    trial.crash_as(prng, Crash::LoseAll);
+    trial.forget_faults();
+    let (file, byte) = trial.place(prng.next_u64()).filter(|it| disk.content(&it.0).is_some())?;
+    let fault = Fault::BitFlip { file, bit: byte * 8 + prng.below(8) };
+    let (_, before) = Log::open(trial.clone(), config).ok()?;
+    trial.inject(fault.clone());
+    let (_, after) = Log::open(trial, config).ok()?;
+    let groups = after.damage.iter().find(|it| !before.damage.contains(it))?.groups;
+    (!groups.covers(CATALOG_GROUP) && !groups.covers(NODE_RECORDS)).then_some((fault, groups))
+}
+
+impl Run<'_> {
+    /// A node has gone down.
+    pub(crate) fn let_rot(&mut self, node: NodeId) {
+        let prng = &mut self.prng.fork(node.0).fork(self.world.now().0);
+        let is_spared = self.rot.victim.is_some_and(|it| it != node) || prng.chance(1, 3);
+        if self.setup.profile != Profile::Rot || is_spared || self.world.core(node).is_some() {
+            return;
+        }
+        let config = self.world.boot().log_config();
+        let found = (0..TRIES).find_map(|_| flip(self.world.disk(node)?, config, prng));
+        let Some((fault, groups)) = found else { return };
+        self.world.record(Some(node), || What::Note("has a bit flipped in its log".into()));
+        self.world.damage(node).expect("it is down").inject(fault);
+        self.watch.excuse(node, groups);
+        self.rot.victim = Some(node);
+        self.rot.victims.insert(node);
+        self.counters.add("logs damaged", 1);
+    }
+
+    /// Only what has rotted is given up, and it stays so.
+    pub(crate) fn watch_rot(&mut self) -> Result<(), Verdict> {
+        if self.setup.profile != Profile::Rot {
+            return Ok(());
+        }
+        let rot = &mut self.rot;
+        for (node, core) in self.world.ids().filter_map(|id| Some((id, self.world.core(id)?))) {
+            let wrong = |what: String| Err(Verdict::Unsafe(format!("node {node} {what}")));
+            for info in core.damaged() {
+                if rot.lost.insert((info.group, info.replica)) && rot.victim != Some(node) {
+                    return wrong(format!("gives up a sound replica of group {}", info.group));
+                }
+            }
+            for (group, replica) in core.groups() {
+                if rot.lost.contains(&(group, replica.info.replica)) {
+                    return wrong(format!("serves its damaged replica of group {group} again"));
+                }
+                if group == CATALOG_GROUP {
+                    rot.newest = rot.newest.max(replica.machine.applied());
+                }
+            }
+        }
+        if rot.victim.and_then(|it| self.world.core(it)).is_some_and(|it| rot.is_repaired(it)) {
+            rot.victim = None;
+            self.counters.add("nodes repaired", 1);
+        }
+        Ok(())
+    }
+}
