@@ -18,6 +18,9 @@ use wire::wire_struct;
 /// So many are told at most.
 const MOST: usize = 32;
 
+/// Less than this part says nothing of how long the rest will take: it may be only the head of a snapshot.
+const SAMPLE: u64 = 1_000;
+
 /// Stands in the place of a node where keys go to a group, not to one of its replicas.
 pub(crate) const ITSELF: NodeId = NodeId(0);
 
@@ -58,7 +61,11 @@ impl fmt::Display for Sending {
         if self.to != ITSELF {
             write!(f, " to node {}", self.to)?;
         }
-        let left = self.of.saturating_sub(self.bytes).checked_div(self.rate);
+        let left = self
+            .of
+            .saturating_sub(self.bytes)
+            .checked_div(self.rate)
+            .filter(|_| self.bytes >= self.of / SAMPLE);
         left.map_or(Ok(()), |seconds| write!(f, ", about {} s left", seconds + 1))
     }
 }

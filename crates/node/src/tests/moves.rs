@@ -241,3 +241,16 @@ fn a_replica_that_joins_is_no_voter_after_a_start_either() {
     assert_eq!(leaders_after_a_start(Planted::NONE), 1);
     assert_eq!(leaders_after_a_start(Planted::one(Mutant::ForgetFounders)), 2);
 }
+
+#[test]
+fn the_head_of_a_snapshot_is_no_ground_for_an_estimate() {
+    let after = |bytes| crate::progress::Sending {
+        group: 1,
+        to: NodeId(3),
+        bytes,
+        of: 200 << 20,
+        rate: bytes,
+    };
+    assert_eq!(after(240).to_string(), "0 of 200 MiB sent to node 3");
+    assert_eq!(after(50 << 20).to_string(), "50 of 200 MiB sent to node 3, about 4 s left");
+}
