@@ -50,6 +50,8 @@ pub(crate) struct Config {
     pub(crate) max_clients: Option<usize>,
     /// Zero: off.
     pub(crate) busy_poll: Option<Duration>,
+    /// Zero: off.
+    pub(crate) scrub: Option<Duration>,
     pub(crate) snapshot_bytes: u64,
     pub(crate) test_brake: Option<PathBuf>,
     pub(crate) transfer_rate: u64,
@@ -138,6 +140,8 @@ struct File {
     max_clients: Option<usize>,
     #[serde(default, deserialize_with = "busy_poll")]
     busy_poll: Option<Duration>,
+    #[serde(default, deserialize_with = "scrub")]
+    scrub: Option<Duration>,
     #[serde(default, deserialize_with = "size")]
     snapshot_bytes: Option<u64>,
     test_brake: Option<PathBuf>,
@@ -212,6 +216,7 @@ impl Config {
             max_value: max_value.expect("a size is limited to what a usize holds"),
             max_clients: read.max_clients,
             busy_poll: read.busy_poll,
+            scrub: read.scrub,
             snapshot_bytes: read.snapshot_bytes.unwrap_or(nodes::SNAPSHOT_BYTES),
             test_brake: read.test_brake,
             transfer_rate: read.transfer_rate.unwrap_or(nodes::TRANSFER_RATE),
@@ -323,18 +328,25 @@ fn detector<'de, D: Deserializer<'de>>(from: D) -> Result<node::Detector, D::Err
     })
 }
 
+fn time(text: &str) -> Option<Duration> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    let number: u64 = number.parse().ok().filter(|n| *n > 0)?;
+    match unit.trim() {
+        "ms" => Some(Duration::from_millis(number)),
+        "s" => Some(Duration::from_secs(number)),
+        "m" => number.checked_mul(60).map(Duration::from_secs),
+        "h" => number.checked_mul(3600).map(Duration::from_secs),
+        _ => None,
+    }
+}
+
 fn span<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
-    parsed(from, "a time above zero, such as \"5s\" or \"500ms\"", |text| {
-        let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
-        let number: u64 = number.parse().ok().filter(|n| *n > 0)?;
-        match unit.trim() {
-            "ms" => Some(Duration::from_millis(number)),
-            "s" => Some(Duration::from_secs(number)),
-            "m" => number.checked_mul(60).map(Duration::from_secs),
-            _ => None,
-        }
-    })
-    .map(Some)
+    parsed(from, "a time above zero, such as \"5s\" or \"500ms\"", time).map(Some)
+}
+
+fn scrub<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
+    let read = |text: &str| if text == "off" { Some(Duration::ZERO) } else { time(text) };
+    parsed(from, "\"off\", or a time above zero, such as \"1h\"", read).map(Some)
 }
 
 fn busy_poll<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {

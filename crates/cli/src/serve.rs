@@ -103,6 +103,9 @@ fn options(file: Config) -> NodeOptions {
     if let Some(busy_poll) = file.busy_poll {
         options.busy_poll = busy_poll;
     }
+    if let Some(rest) = file.scrub {
+        options.scrub = Some(rest).filter(|rest| !rest.is_zero());
+    }
     if let Some(max_clients) = file.max_clients {
         options.max_clients = max_clients;
     }

@@ -5,7 +5,7 @@ use crate::heat::Traffic;
 use crate::invitation::Invitation;
 use crate::resize::Sizes;
 use alloc::collections::BTreeMap;
-use stdx::{Duration, NodeId, Planted, WallClock};
+use stdx::{Duration, NodeId, Planted, Position, WallClock};
 use storage::{Answer, Ask};
 use wire::resp::Args;
 use wire::wire_struct;
@@ -56,6 +56,11 @@ pub enum Request {
     Dismissed,
     /// The node is about to be stopped: others are to lead what it leads ([`crate::Node::is_resigning`]).
     Resign,
+    /// The log has a [flaw](storage::Flaw). Said every few dozen milliseconds until it is gone.
+    Vacate {
+        /// The node is to need no record below this.
+        before: Position,
+    },
     /// What the engine answers to an [`Output::Table`], in the order of those.
     Table(Answer),
 }

@@ -119,12 +119,10 @@ impl Node {
 
     /// An idle group writes what it has once more, further on in the log: its state, and the entries after that, which
     /// without a majority it may never get to apply. Those go in one record, so not if they are too many.
-    fn move_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+    pub(crate) fn move_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let (first, logged, group) = (out.reached(), self.logged, &self.groups[&id]);
         let after = group.machine.applied();
-        let open = group.raft.entries().filter(|entry| entry.index > after);
-        let bytes: u64 = open.map(|entry| entry.bytes() as u64).sum();
-        if bytes <= 2 * self.config.snapshot_bytes && (bytes > 0 || after == 0) {
+        if self.to_carry(id).is_some_and(|bytes| bytes > 0 || after == 0) {
             self.drive(now, id, Input::Request(raft::Request::Rewrite { after }), out);
         }
         let carried = self.logged - logged;
@@ -133,6 +131,19 @@ impl Node {
             0 => self.keep_from(id, first, carried, out), // Its state is that of a new replica.
             _ => self.write_snapshot(id, out),
         }
+    }
+
+    /// Bytes of the entries that a group has not applied, if they fit into one record.
+    fn to_carry(&self, id: GroupId) -> Option<u64> {
+        let group = &self.groups[&id];
+        let open = group.raft.entries().filter(|entry| entry.index > group.machine.applied());
+        let bytes = open.map(|entry| entry.bytes() as u64).sum();
+        (bytes <= 2 * self.config.snapshot_bytes).then_some(bytes)
+    }
+
+    /// Whether a group could [move on](Node::move_on) now, and would leave no entry behind.
+    pub(crate) fn can_move_on(&mut self, id: GroupId) -> bool {
+        !self.halted(id) && self.is_unoccupied(id) && self.to_carry(id).is_some()
     }
 
     /// Writes a snapshot if one may be written: what is in memory is not what the log would bring back.

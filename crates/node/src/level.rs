@@ -26,6 +26,7 @@
 //! | 10 | packets go around a link that is cut |
 //! | 11 | the log says how far a table on disk has applied it |
 //! | 12 | the catalog knows of damaged replicas, and has them replaced |
+//! | 13 | a damaged keyspace is dropped amid a move |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -40,7 +41,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 12;
+pub const LEVEL: u16 = 13;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -142,6 +143,8 @@ pub(crate) const DETOURS: u16 = 10;
 pub(crate) const APPLIED: u16 = 11;
 /// And which replicas are damaged.
 pub(crate) const REPAIRS: u16 = 12;
+/// And that the move of a damaged partition does not stand in the way of a drop.
+pub(crate) const DROP_DAMAGED: u16 = 13;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

@@ -31,6 +31,7 @@
 //! | `expiry` | a leader commits the time when a key is due |
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
 //! | `repair` | a damaged replica is replaced by a new one |
+//! | `vacate` | what stands in a part of the log that cannot be read back is written anew |
 //! | `compaction` | when a snapshot is due, and how much log stays in memory |
 //! | `snapshot`, `staging` | written and sent, received; which records may go |
 //! | `spool` | entries on disk, for followers that are far behind a table that is there too |
@@ -111,6 +112,7 @@ mod tables;
 mod tests;
 mod throttle;
 mod user;
+mod vacate;
 mod witness;
 
 pub use api::{

@@ -86,6 +86,7 @@ pub(crate) fn rebuild(
         orphans,
         foreseen: BTreeMap::new(),
         unrepaired_until: BTreeMap::new(),
+        lost_since: BTreeMap::new(),
         hints: BTreeMap::new(),
         alive: Default::default(),
         liveness: Default::default(),

@@ -9,6 +9,9 @@
 //! **Why a new replica.** The old one has forgotten votes and acknowledgements. Filled again under its id, it could
 //! help to elect a leader that lacks what it once helped to commit (Alagappan et al., *Protocol-Aware Recovery for
 //! Consensus-Based Storage*, FAST 2018). To Raft it has crashed for good, and another joins.
+//!
+//! **A damaged partition that is dropped** may have no majority to close it. Its sound replicas give themselves up, as
+//! if they were damaged too, until the catalog sees that it is lost.
 
 use crate::catalog::{CATALOG_GROUP, Change, Stage};
 use crate::message::{Content, Replica};
@@ -28,6 +31,7 @@ impl Node {
         if self.level < crate::level::REPAIRS {
             return;
         }
+        self.give_up_dropped(now, out);
         let group = &self.groups[&CATALOG_GROUP];
         let replicas = self.unreported();
         let repairs = group.raft.is_leading() && !self.catalog().damaged().is_empty();
@@ -39,6 +43,7 @@ impl Node {
         }
         if repairs {
             self.repair_next(now, out);
+            self.close_lost(now, out);
         }
     }
 
@@ -57,6 +62,33 @@ impl Node {
         let is_due = |group| !self.unrepaired_until.contains_key(&group);
         if let Some(change) = self.catalog().next_repair(&up, is_due, self.config.planted) {
             self.propose_change(now, change, out);
+        }
+    }
+
+    fn give_up_dropped(&mut self, now: Now, out: &mut Effects<Node>) {
+        if self.level < crate::level::DROP_DAMAGED {
+            return; // The catalog's leader may wait for nothing but the group.
+        }
+        let damaged = self.catalog().partitions().filter(|(_, it)| !it.damaged.is_empty());
+        let dropped = damaged.filter(|(keyspace, _)| self.catalog().is_dropping(&keyspace.name));
+        for id in dropped.map(|(_, it)| it.group).collect::<Vec<_>>() {
+            self.serve_no_more(now, id, "another replica, and the keyspace is dropped".into(), out);
+        }
+    }
+
+    /// A keyspace that is dropped waits for its groups to close. One that is lost cannot, and need not: it commits and
+    /// confirms nothing that is asked from now on. Only its last lease must have run out, which is shorter than an
+    /// election timeout; two allow for any drift of clocks that leases do.
+    fn close_lost(&mut self, now: Now, out: &mut Effects<Node>) {
+        let is_hasty = self.config.planted.is(Mutant::DropUnclosed);
+        let all = self.catalog().partitions().map(|(_, partition)| partition);
+        let lost = all.filter(|it| it.is_lost() || is_hasty && !it.damaged.is_empty());
+        let since = |group| self.lost_since.get(&group).copied().unwrap_or(now.mono);
+        self.lost_since = lost.map(|it| (it.group, since(it.group))).collect();
+        for (group, since) in self.lost_since.clone() {
+            if now.mono >= since + self.config.election.1 * 2 {
+                self.count_as_closed(now, group, out);
+            }
         }
     }
 

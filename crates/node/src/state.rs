@@ -55,6 +55,8 @@ pub struct Node {
     pub(crate) foreseen: BTreeMap<GroupId, NodeId>,
     /// At the catalog's leader: damaged partitions whose move was given up lately.
     pub(crate) unrepaired_until: BTreeMap<GroupId, Instant>,
+    /// There too: since when partitions are known to be lost.
+    pub(crate) lost_since: BTreeMap<GroupId, Instant>,
     /// Who leads groups that have no replica here, as far as their members said.
     pub(crate) hints: BTreeMap<GroupId, NodeId>,
     /// Who is heard here, and who answers anybody.

@@ -43,6 +43,7 @@ impl Protocol for Node {
             Input::Request(Request::Closed { conn }) => self.closed(conn, out),
             Input::Request(Request::Dismissed) => self.dismissed(out),
             Input::Request(Request::Resign) => self.resign(now, out),
+            Input::Request(Request::Vacate { before }) => self.vacate(now, before, out),
             Input::Request(Request::Table(answer)) => self.table_answered(now, answer, out),
             Input::Deadline => self.expired(now, out),
         }

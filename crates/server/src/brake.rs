@@ -35,6 +35,10 @@ impl Disk for Braked {
         self.disk.read_at(file, offset, into)
     }
 
+    fn uncache(&mut self, file: &str) {
+        self.disk.uncache(file);
+    }
+
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         self.disk.write_at(file, offset, bytes)
     }

@@ -2,6 +2,7 @@
 
 mod trash;
 
+use rustix::fs::{Advice, fadvise};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
@@ -183,6 +184,13 @@ impl Disk for FileDisk {
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {
         let done = self.handle(file, false).and_then(|it| it.read_exact_at(into, offset));
         done.map_err(self.failed("read", file))
+    }
+
+    fn uncache(&mut self, file: &str) {
+        let Ok(handle) = self.handle(file, false) else { return }; // The read will say why.
+        for advice in [Advice::Random, Advice::DontNeed] {
+            let _ = fadvise(handle, 0, None, advice);
+        }
     }
 
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {

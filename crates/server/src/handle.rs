@@ -13,7 +13,7 @@ use crate::peer::Inbound;
 use crate::shard::{Parts, Served, Shard, Turns};
 use crate::tables::{self, TableThread};
 use crate::tls::Tls;
-use crate::{client, clock, etcd, http, peer};
+use crate::{client, clock, etcd, http, peer, scrub};
 use node::{Event, Invitation, Neighbours, Request};
 use protocol::Host;
 use std::io;
@@ -342,6 +342,10 @@ fn run<P: Served, J: Journal>(
         tokio::task::spawn_local(client::accept(sockets.client, Rc::clone(&shard), client::greet));
         if let Some(listener) = sockets.etcd {
             tokio::task::spawn_local(client::accept(listener, Rc::clone(&shard), etcd::greet));
+        }
+        if let Some(rest) = options.scrub {
+            let metrics = metrics.scrub.clone();
+            tokio::task::spawn_local(scrub::run(Rc::clone(&shard), log.scrubber(), rest, metrics));
         }
         if let Some(listener) = sockets.http {
             let certified = options.tls.as_ref().is_some_and(|tls| tls.certified);

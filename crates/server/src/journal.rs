@@ -7,11 +7,18 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Instant;
 use stdx::{Duration, Position};
-use storage::{Disk, Log};
-use tokio::sync::mpsc as wakes;
+use storage::{Disk, Log, Scrubbed};
+use tokio::sync::{mpsc as wakes, oneshot};
 use wire::Batch;
 
 /// What the log thread is asked for.
+enum Order {
+    Write(Job),
+    Scrub(oneshot::Sender<(Scrubbed, Duration)>),
+    End,
+}
+
+/// A write.
 pub(crate) struct Job {
     /// To append and sync.
     pub(crate) batch: Batch,
@@ -32,10 +39,14 @@ pub(crate) trait Journal: Send + 'static {
     fn is_prepared(&self) -> bool;
     /// Whether a write may soon have to wait for what [`Journal::maintain`] does.
     fn is_short(&self) -> bool;
+    /// Reads back a piece of what is durable.
+    fn scrub(&mut self) -> Scrubbed;
 }
 
 /// Without a write for so long nobody is kept waiting by what is prepared for later.
 const IDLE: Duration = Duration::from_millis(20);
+/// So much is read back at once.
+const SCRUB_BYTES: u64 = 256 << 10;
 
 impl<D: Disk + Send + 'static> Journal for Log<D> {
     fn write(&mut self, batch: &Batch) -> Result<(), String> {
@@ -60,11 +71,27 @@ impl<D: Disk + Send + 'static> Journal for Log<D> {
     fn is_short(&self) -> bool {
         Log::is_short(self)
     }
+
+    fn scrub(&mut self) -> Scrubbed {
+        Log::scrub(self, SCRUB_BYTES)
+    }
+}
+
+/// The end of the task that scrubs.
+pub(crate) struct Scrubber(mpsc::Sender<Order>);
+
+impl Scrubber {
+    /// What was found, and how long the thread was busy with it; `None` if that has ended.
+    pub(crate) async fn next_piece(&self) -> Option<(Scrubbed, Duration)> {
+        let (tell, told) = oneshot::channel();
+        self.0.send(Order::Scrub(tell)).ok()?;
+        told.await.ok()
+    }
 }
 
 /// The shard's end.
 pub(crate) struct LogThread {
-    jobs: mpsc::Sender<Job>,
+    orders: mpsc::Sender<Order>,
     /// The batch that is durable now, or why it will never be.
     pub(crate) answers: wakes::UnboundedReceiver<Result<Batch, String>>,
     thread: JoinHandle<()>,
@@ -78,24 +105,28 @@ impl LogThread {
         metrics: LogMetrics,
         poll: BusyPoll,
     ) -> LogThread {
-        let (jobs, inbox) = mpsc::channel();
-        // At most one write is under way (the host's rule), so neither channel can grow.
+        let (orders, inbox) = mpsc::channel();
+        // At most one write is under way (the host's rule) and one piece is scrubbed, so neither channel can grow.
         let (answer, answers) = wakes::unbounded_channel();
         let thread = std::thread::Builder::new()
             .name(name)
             .spawn(move || run(log, &inbox, &answer, &metrics, poll))
             .expect("the machine cannot start another thread");
-        LogThread { jobs, answers, thread }
+        LogThread { orders, answers, thread }
     }
 
     /// Hands over a write. If the thread is gone, its last words are among the answers.
     pub(crate) fn write(&self, job: Job) {
-        let _ = self.jobs.send(job);
+        let _ = self.orders.send(Order::Write(job));
+    }
+
+    pub(crate) fn scrubber(&self) -> Scrubber {
+        Scrubber(self.orders.clone())
     }
 
     /// Ends the thread once the write under way is done, and closes the log's files.
     pub(crate) fn join(self) {
-        drop(self.jobs);
+        let _ = self.orders.send(Order::End);
         if let Err(panic) = self.thread.join() {
             std::panic::resume_unwind(panic);
         }
@@ -104,7 +135,7 @@ impl LogThread {
 
 fn run<J: Journal>(
     mut log: J,
-    inbox: &mpsc::Receiver<Job>,
+    inbox: &mpsc::Receiver<Order>,
     answer: &wakes::UnboundedSender<Result<Batch, String>>,
     metrics: &LogMetrics,
     mut poll: BusyPoll,
@@ -117,9 +148,14 @@ fn run<J: Journal>(
             (true, _) => Duration::MAX,
         };
         let job = match next(inbox, patience, &mut poll) {
-            Ok(job) => Some(job),
+            Ok(Order::Write(job)) => Some(job),
+            Ok(Order::Scrub(tell)) => {
+                let started = Instant::now();
+                let _ = tell.send((log.scrub(), started.elapsed()));
+                continue;
+            }
             Err(mpsc::RecvTimeoutError::Timeout) => None,
-            Err(mpsc::RecvTimeoutError::Disconnected) => return,
+            Ok(Order::End) | Err(mpsc::RecvTimeoutError::Disconnected) => return,
         };
         let Some(job) = job else {
             if let Err(reason) = log.maintain() {
@@ -142,20 +178,20 @@ fn run<J: Journal>(
     }
 }
 
-/// The next job, if it comes within `patience`.
+/// The next order, if it comes within `patience`.
 fn next(
-    inbox: &mpsc::Receiver<Job>,
+    inbox: &mpsc::Receiver<Order>,
     patience: Duration,
     poll: &mut BusyPoll,
-) -> Result<Job, mpsc::RecvTimeoutError> {
+) -> Result<Order, mpsc::RecvTimeoutError> {
     poll.begin(clock::mono());
-    let job = loop {
+    let order = loop {
         match inbox.try_recv() {
-            Ok(job) => break Ok(job),
+            Ok(order) => break Ok(order),
             Err(_) if !patience.is_zero() && poll.again() => {}
             Err(_) => break inbox.recv_timeout(patience),
         }
     };
     poll.end(clock::mono());
-    job
+    order
 }

@@ -14,7 +14,7 @@
 //! | `courtesy` | others have the processor first while nobody waits for the node |
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
 //! | `events` | what a node tells its operator |
-//! | `journal` | the log thread |
+//! | `journal` | the log thread; `scrub`: when it reads the log back |
 //! | `tables` | the thread of the tables on disk |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
 //! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
@@ -54,6 +54,7 @@ mod metrics;
 mod options;
 mod outbound;
 mod peer;
+mod scrub;
 mod shard;
 mod socket;
 mod tables;

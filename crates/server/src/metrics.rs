@@ -16,6 +16,16 @@ pub(crate) struct LogMetrics {
     syncs: Counter,
     bytes: Counter,
     seconds: Histogram,
+    pub(crate) scrub: ScrubMetrics,
+}
+
+/// Kept by the task that scrubs.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ScrubMetrics {
+    pub(crate) bytes: Counter,
+    pub(crate) passes: Counter,
+    pub(crate) flaws: Counter,
+    pub(crate) flawed: Gauge,
 }
 
 impl Default for LogMetrics {
@@ -25,6 +35,7 @@ impl Default for LogMetrics {
             bytes: Counter::default(),
             // 50 us to 1.6 s: from a good NVMe drive to one that should be replaced.
             seconds: Histogram::new(exponential_buckets(50e-6, 2.0, 16)),
+            scrub: ScrubMetrics::default(),
         }
     }
 }
@@ -113,6 +124,7 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     registry.register_with_unit("atoll_log_sync", help, unit, log.seconds);
     let help = "Time for which threads without work stayed awake";
     registry.register_with_unit("atoll_busy_poll", help, Unit::Seconds, ConstCounter::new(polled));
+    scrubbed(&mut registry, log.scrub);
     replicas(&mut registry, &status.replicas);
     heard(&mut registry, &status.peers);
     links(&mut registry, &peers);
@@ -120,6 +132,13 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let mut out = String::new();
     text::encode(&mut out, &registry).expect("writing to a string cannot fail");
     out
+}
+
+fn scrubbed(registry: &mut Registry, scrub: ScrubMetrics) {
+    registry.register("atoll_log_scrubbed_bytes", "Bytes of the log read back", scrub.bytes);
+    registry.register("atoll_log_scrubs", "Passes over the whole log", scrub.passes);
+    registry.register("atoll_log_flaws", "Files of the log found damaged in use", scrub.flaws);
+    registry.register("atoll_log_flawed", "1 while such a file is still needed", scrub.flawed);
 }
 
 type Gauges = Family<ByKeyspace, Gauge<i64>>;

@@ -38,6 +38,8 @@ pub struct NodeOptions {
     pub clock_error: Duration,
     /// For how long a busy thread stays awake when it has nothing to do; zero: it sleeps at once.
     pub busy_poll: Duration,
+    /// The time between two passes that read the log back, and before the first; none: it never is.
+    pub scrub: Option<Duration>,
     /// A file whose number of milliseconds slows each sync, for tests of slow disks; none in earnest.
     pub brake: Option<PathBuf>,
 }
@@ -46,6 +48,8 @@ pub struct NodeOptions {
 const MAX_CLIENTS: usize = 10_000;
 /// What an NTP-disciplined machine keeps with ease.
 const CLOCK_ERROR: Duration = Duration::from_millis(250);
+/// Short beside the time between two starts of a node, which is when damage begins to matter.
+const SCRUB: Duration = Duration::from_secs(3600);
 
 impl NodeOptions {
     /// The usual limits.
@@ -59,6 +63,7 @@ impl NodeOptions {
             log,
             clock_error: CLOCK_ERROR,
             busy_poll: crate::busy_poll::usual(),
+            scrub: Some(SCRUB),
             brake: None,
         }
     }

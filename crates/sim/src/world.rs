@@ -430,6 +430,12 @@ impl<B: Boot> World<B> {
         }
     }
 
+    /// The log of a node that is up, to scrub it.
+    pub fn log_mut(&mut self, node: NodeId) -> Option<&mut Log<SimDisk>> {
+        let index = self.index(node);
+        self.nodes[index].up.as_mut().map(|up| &mut up.log)
+    }
+
     /// The disk of a node that is down, to damage it. From here on missing synced records are expected.
     pub fn damage(&mut self, node: NodeId) -> Option<&mut SimDisk> {
         let index = self.index(node);

@@ -413,6 +413,12 @@ pub enum Mutant {
     HideDamage,
     /// node: a move waits for a new replica that is damaged.
     WaitForDamaged,
+    /// node: a damaged part of the log is released before what it holds is written anew.
+    VacateAtOnce,
+    /// node: an idle one writes nothing by which the release of a damaged part would take effect.
+    VacateInSilence,
+    /// node: a partition is dropped without being closed as soon as one replica is damaged.
+    DropUnclosed,
     /// node: a keyspace is left to one of its replicas, which may be in quarantine, by another.
     LeaveToAnybody,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.

@@ -8,6 +8,8 @@ pub trait Disk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError>;
     /// Fills `into` from `offset`; short files are an error.
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError>;
+    /// Advice: the next read of what is durable of `file` is to come from the medium, without reading ahead.
+    fn uncache(&mut self, _file: &str) {}
     /// Writes at `offset`, creating or extending the file. Not durable before [`Disk::sync`]; until then each
     /// sector persists or not, in any order. Bytes that begin at a whole page of memory may spare a copy.
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError>;

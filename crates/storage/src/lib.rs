@@ -13,6 +13,7 @@
 //! | `log/layout` | the bytes of a batch on disk, and their checksums |
 //! | `log/scan` | every batch header that verifies, file by file |
 //! | `log/recover` | what of them is the log: kept, torn, damaged |
+//! | `log/scrub` | [`Log::scrub`]: the log is read back while it is in use |
 //! | `log/slots` | segment files: written with zeros ahead of time, recycled when released |
 //! | `log/staging` | the memory from which the disk takes a write |
 //! | `table` | [`Table`]: state in the order of a fixed hash; [`hash_of`] |
@@ -41,7 +42,7 @@ pub mod table;
 
 pub use checksum::{crc32c, crc32c_append};
 pub use disk::{Disk, DiskError};
-pub use log::{Damage, GroupMask, Log, LogConfig, LogError, Recovery, Torn};
+pub use log::{Damage, Flaw, GroupMask, Log, LogConfig, LogError, Recovery, Scrubbed, Torn};
 pub use table::{
     Answer, Ask, CachedTable, Cleared, Engine, EngineConfig, EngineError, Forgotten, Lookup,
     MemoryTable, MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window,

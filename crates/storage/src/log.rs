@@ -4,10 +4,12 @@ mod error;
 mod layout;
 mod recover;
 mod scan;
+mod scrub;
 mod slots;
 mod staging;
 
 pub use error::LogError;
+pub use scrub::{Flaw, Scrubbed};
 
 use crate::Disk;
 use core::fmt;
@@ -144,6 +146,9 @@ pub struct Log<D: Disk> {
     /// How many bytes the last batch took.
     last_size: u64,
     name: Name,
+    pass: Option<scrub::Pass>,
+    /// Why a segment is condemned. One is at a time.
+    flaw: Option<Flaw>,
     failed: bool,
 }
 
@@ -276,6 +281,11 @@ impl<D: Disk> Log<D> {
         let released = closed.take_while(|segment| segment.end <= safe).count();
         let in_use = self.segments.len() - released;
         self.slots.give_back(&mut self.disk, self.segments.drain(..released), in_use)?;
+        let oldest = self.segment_start();
+        if self.flaw.take_if(|flaw| flaw.before <= oldest).is_some() {
+            // A start reads every file, and ends at a read that fails.
+            self.slots.sync_folder(&mut self.disk)?;
+        }
         assert!(self.claimed[1] <= self.durable, "released what is not durable");
         Ok(())
     }
@@ -365,6 +375,7 @@ impl<D: Disk + Clone> Clone for Log<D> {
             segments: self.segments.clone(),
             dirty: self.dirty.clone(),
             kept: self.kept.clone(),
+            flaw: self.flaw.clone(),
             name: Name::default(),
             staging: Staging::default(),
             ..*self

@@ -73,7 +73,7 @@ impl Run<'_> {
             }
             Told::Clock { ahead_ms: Some(_) } => self.counters.add("clocks found wrong", 1),
             Told::Clock { ahead_ms: None } => self.counters.add("clocks found right again", 1),
-            Told::Damaged { .. } if self.rot.has_touched(node) => {}
+            Told::Damaged { place, .. } if self.rot.has_touched(node, place) => {}
             Told::Damaged { keyspace, place } => {
                 let text = format!("node {node} finds {keyspace} damaged at {place}");
                 return Err(Verdict::Unsafe(text));

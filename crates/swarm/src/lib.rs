@@ -10,6 +10,7 @@
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
 //! | `rot` | bits that flip in logs, and what must follow |
+//! | `misreads` | logs are scrubbed, and what is read wrong is vacated |
 //! | `workload` | what clients ask; `elements`: of hashes, sets, sorted sets and lists; `bulk`: in quantity |
 //! | `moves` | what an operator asks: keyspaces that move to other nodes |
 //! | `joins` | the same: nodes that join and leave |
@@ -55,6 +56,7 @@ mod hear;
 mod joins;
 mod judge;
 mod meaning;
+mod misreads;
 mod mix;
 pub mod model;
 mod moves;

@@ -36,7 +36,7 @@ pub(crate) fn nemesis(of: Profile, workload: Workload, prng: &mut Prng) -> Optio
                 if short { ((ms(20), ms(150)), (ms(20), ms(250))) } else { (none.gap, none.lasts) };
             Some(NemesisConfig { gap, lasts, pause: 6, clog: 1, slow_disk: 1, clock_jump, ..none })
         }
-        Profile::Churn => Some(NemesisConfig {
+        Profile::Churn | Profile::Misreads => Some(NemesisConfig {
             gap: (ms(5), ms(120)),
             lasts: (ms(60), ms(prng.range(200, 600))),
             crash: 4,

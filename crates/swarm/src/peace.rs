@@ -98,6 +98,9 @@ impl Run<'_> {
                     return Some(format!("node {id} has not rebuilt group {group}"));
                 }
             }
+            if self.vacating.contains(&id) {
+                return Some(format!("node {id} still needs a damaged part of its log"));
+            }
             if let Some(text) = self.mistaken(id, core) {
                 return Some(text);
             }

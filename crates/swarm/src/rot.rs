@@ -27,14 +27,26 @@ pub(crate) struct Rot {
     victims: BTreeSet<NodeId>,
     /// Replicas that their nodes have found damaged.
     lost: BTreeSet<(GroupId, NodeId)>,
+    /// Groups that were dropped with a damaged replica: the others give themselves up.
+    dropped: BTreeSet<GroupId>,
     /// How far any node has applied the catalog: one that is behind does not know what it lacks.
     newest: u64,
 }
 
 impl Rot {
-    /// Whether a node has reason to speak of damage.
-    pub(crate) fn has_touched(&self, node: NodeId) -> bool {
-        self.victims.contains(&node)
+    /// Whether a node has reason to speak of damage in this place.
+    pub(crate) fn has_touched(&self, node: NodeId, place: &str) -> bool {
+        self.victims.contains(&node) || !self.victims.is_empty() && place.ends_with("is dropped")
+    }
+
+    /// How many that are new.
+    fn note_dropped(&mut self, core: &Node) -> u64 {
+        let catalog = core.group(CATALOG_GROUP).and_then(|group| group.machine.as_catalog());
+        let Some(catalog) = catalog else { return 0 };
+        let dropped = catalog.partitions().filter(|(it, _)| catalog.is_dropping(&it.name));
+        let is_damaged = |group: &GroupId| self.lost.iter().any(|(of, _)| of == group);
+        let damaged = dropped.map(|(_, it)| it.group).filter(is_damaged);
+        damaged.map(|group| u64::from(self.dropped.insert(group))).sum()
     }
 
     fn is_repaired(&self, core: &Node) -> bool {
@@ -91,7 +103,8 @@ impl Run<'_> {
         let rot = &mut self.rot;
         for (node, core) in self.world.ids().filter_map(|id| Some((id, self.world.core(id)?))) {
             let wrong = |what: String| Err(Verdict::Unsafe(format!("node {node} {what}")));
-            for info in core.damaged() {
+            self.counters.add("damaged partitions dropped", rot.note_dropped(core));
+            for info in core.damaged().filter(|info| !rot.dropped.contains(&info.group)) {
                 if rot.lost.insert((info.group, info.replica)) && rot.victim != Some(node) {
                     return wrong(format!("gives up a sound replica of group {}", info.group));
                 }

@@ -81,6 +81,8 @@ pub(crate) struct Run<'a> {
     pub(crate) conns: u64,
     pub(crate) engines: Engines,
     pub(crate) rot: Rot,
+    /// The nodes that have found a flaw in their logs, and are not rid of it.
+    pub(crate) vacating: BTreeSet<NodeId>,
     pub(crate) scan: Scan,
     /// The requests of the plan that were made.
     pub(crate) asked: Vec<usize>,
@@ -207,6 +209,7 @@ impl<'a> Run<'a> {
             prng: Prng::new(plan.seed).fork(102),
             conns: 0,
             rot: Rot::default(),
+            vacating: BTreeSet::new(),
             scan: Scan::default(),
             engines: Engines::new(plan.seed, setup.node.planted),
             asked: Vec::new(),
@@ -284,6 +287,9 @@ impl<'a> Run<'a> {
             Event::Down { node, why } => {
                 self.engines.gone(node);
                 self.let_rot(node);
+                if self.vacating.remove(&node) {
+                    self.counters.add("crashes amid vacating", 1);
+                }
                 self.deserted.retain(|link| link.node != node);
                 if let Why::BootFailed(reason) = why {
                     self.no_start(node, &reason)?;
@@ -325,6 +331,10 @@ impl<'a> Run<'a> {
         match token {
             Token::Tick => {
                 self.world.at(self.world.now() + TICK, Token::Tick.pack());
+                if self.setup.profile == Profile::Misreads {
+                    let nodes: Vec<NodeId> = self.world.ids().collect();
+                    nodes.into_iter().try_for_each(|node| self.scrub(node, self.load))?;
+                }
             }
             Token::Ask(client) => self.ask(client),
             Token::Probe(client, round) if self.clients[client].round == round => {

@@ -39,11 +39,13 @@ pub enum Profile {
     Upgrades,
     /// Bits flip in the logs of nodes that have crashed; pauses and cuts. Only on request.
     Rot,
+    /// Logs are scrubbed and found damaged, amid the faults of `Churn`. Only on request.
+    Misreads,
 }
 
 impl Profile {
     /// All but the calm one.
-    pub const FAULTY: [Profile; 13] = [
+    pub const FAULTY: [Profile; 14] = [
         Profile::Rough,
         Profile::Crashes,
         Profile::Partitions,
@@ -57,6 +59,7 @@ impl Profile {
         Profile::Restored,
         Profile::Upgrades,
         Profile::Rot,
+        Profile::Misreads,
     ];
 
     /// How often it is drawn: what finds more bugs, more often.
@@ -64,7 +67,7 @@ impl Profile {
         match self {
             // On request, and drawn apart from the others.
             Profile::Calm | Profile::Damaged | Profile::Leases => 0,
-            Profile::Restored | Profile::Upgrades | Profile::Rot => 0,
+            Profile::Restored | Profile::Upgrades | Profile::Rot | Profile::Misreads => 0,
             Profile::Rough | Profile::Clocks => 1,
             Profile::Partitions => 2,
             Profile::Mixed => 3,
@@ -204,6 +207,11 @@ impl Options {
             witness_replica: seed.is_multiple_of(4),
             ..Options::default()
         }
+    }
+
+    /// The same worlds, with logs that are scrubbed.
+    pub fn misreads(seed: u64) -> Options {
+        Options { profile: Some(Profile::Misreads), ..Options::rot(seed) }
     }
 }
 
@@ -353,7 +361,7 @@ fn world(profile: Profile, workload: Workload, planted: Planted, prng: &mut Prng
         config.clock.drift_ppm = *prng.pick(&[100, 20_000, 100_000]);
         config.net.delay = Spread::micros(50, 2_000, 9_000);
     }
-    if profile == Profile::Churn {
+    if matches!(profile, Profile::Churn | Profile::Misreads) {
         config.net.late_ppm = 700_000;
         config.net.reorder_ppm = prng.below(300_000);
     }
@@ -386,7 +394,7 @@ fn world(profile: Profile, workload: Workload, planted: Planted, prng: &mut Prng
 
 fn node_config(profile: Profile, nodes: u64, planted: Planted, prng: &mut Prng) -> Config {
     let election = match profile {
-        Profile::Churn | Profile::Leases => prng.range(50, 120),
+        Profile::Churn | Profile::Misreads | Profile::Leases => prng.range(50, 120),
         // A leader that pauses leads on.
         Profile::Clocks => prng.range(250, 500),
         _ => prng.range(90, 300),

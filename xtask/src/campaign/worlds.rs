@@ -21,17 +21,20 @@ pub(super) enum Worlds {
     Rebuilds,
     /// Bits flip in logs, and damaged replicas are replaced.
     Rot,
+    /// Logs are scrubbed, and what is found damaged is written anew.
+    Misreads,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 6] = [
+    const NAMED: [(Worlds, &str); 7] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
         (Worlds::Rebuilds, "--rebuilds"),
         (Worlds::Rot, "--rot"),
+        (Worlds::Misreads, "--misreads"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -46,6 +49,9 @@ impl Worlds {
     pub(super) fn options(self, seed: u64) -> Options {
         if self == Worlds::Rot {
             return Options::rot(seed);
+        }
+        if self == Worlds::Misreads {
+            return Options::misreads(seed);
         }
         if self == Worlds::Large {
             let workload = if seed % 4 == 3 { Workload::Collections } else { Workload::Bulk };
@@ -82,6 +88,9 @@ impl Worlds {
             Worlds::Rebuilds => [&REQUIRED[..], &MEMBERS, &["replicas rebuilt"]].concat(),
             Worlds::Rot => {
                 [&MEMBERS[..], &["logs damaged", "nodes repaired", "snapshots installed"]].concat()
+            }
+            Worlds::Misreads => {
+                [&MEMBERS[..], &["segments vacated", "crashes amid vacating"]].concat()
             }
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }

@@ -32,6 +32,16 @@ fn a_whole_file() {
 }
 
 #[test]
+fn scrubbing_is_off_or_rests_for_a_time() {
+    let line = |value| format!("scrub = \"{value}\"\nhttp =");
+    let read =
+        |value| Config::parse("", &GOOD.replacen("http =", &line(value), 1), Begin::Configured);
+    assert_eq!(read("off").unwrap().scrub, Some(Duration::ZERO));
+    assert_eq!(read("2h").unwrap().scrub, Some(Duration::from_secs(7200)));
+    assert!(error("http =", &line("0s")).contains("expected \"off\", or a time above zero"));
+}
+
+#[test]
 fn busy_polling_is_off_or_short() {
     let line = |value| format!("busy-poll = \"{value}\"\nhttp =");
     for (value, micros) in [("off", 0), ("200us", 200), ("10ms", 10_000)] {
@@ -67,8 +77,8 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "node.toml:6: `htpp`: unknown field `htpp`, expected one of `cluster`, `node`, `dir`, \
              `client`, `peer`, `http`, `etcd`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
-             `requirepass`, `cluster-mode`, `tls`, `max-value`, `max-clients`, `busy-poll`, `snapshot-bytes`, \
-             `test-brake`, `transfer-rate`, `memory`, \
+             `requirepass`, `cluster-mode`, `tls`, `max-value`, `max-clients`, `busy-poll`, `scrub`, \
+             `snapshot-bytes`, `test-brake`, `transfer-rate`, `memory`, \
              `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
         ),
         (

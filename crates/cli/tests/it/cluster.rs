@@ -167,7 +167,7 @@ impl Drop for Process {
 }
 
 /// The answer to a GET, with its head.
-fn page(http: SocketAddr, path: &str) -> Option<String> {
+pub(crate) fn page(http: SocketAddr, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect_timeout(&http, PATIENCE).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n");
@@ -283,7 +283,7 @@ impl Cluster {
     }
 
     #[track_caller]
-    fn wait_until(&mut self, node: usize, ready: fn(SocketAddr) -> bool) {
+    pub(crate) fn wait_until(&mut self, node: usize, ready: fn(SocketAddr) -> bool) {
         let http = local(self.ports[node - 1][2]);
         let until = Instant::now() + PATIENCE;
         let process = self.nodes[node - 1].as_mut().expect("launched before");

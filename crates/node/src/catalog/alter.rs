@@ -5,7 +5,7 @@
 //! nothing is acknowledged in a keyspace that is gone, and nobody reads from it. One over quorums has nobody who could
 //! refuse for all: a node that is cut off goes on with it until it hears.
 
-use super::{Catalog, Changed, Keyspace};
+use super::{Catalog, Changed, Keyspace, Partition};
 use crate::contract::{Contract, Replication};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,6 +20,15 @@ impl Catalog {
 
     /// Whether it may change now.
     pub(super) fn at_rest(&self, name: &str) -> Result<&Keyspace, String> {
+        self.at_rest_but(name, |_| false)
+    }
+
+    /// The same, whether or not some partitions are being moved.
+    fn at_rest_but(
+        &self,
+        name: &str,
+        may_move: impl Fn(&Partition) -> bool,
+    ) -> Result<&Keyspace, String> {
         let keyspace = self.get(name).ok_or(format!("no such keyspace: {name}"))?;
         if !keyspace.active {
             let how = if self.is_dropping(name) { "dropped" } else { "declared" };
@@ -28,7 +37,8 @@ impl Catalog {
         if keyspace.reshard.is_some() {
             return Err(format!("keys of keyspace {name} are being handed over"));
         }
-        let moving = keyspace.partitions.iter().find(|it| it.move_underway().is_some());
+        let moving =
+            keyspace.partitions.iter().find(|it| it.move_underway().is_some() && !may_move(it));
         match moving {
             Some(partition) => Err(format!("keyspace {} is being moved", partition.name)),
             None => Ok(keyspace),
@@ -45,9 +55,10 @@ impl Catalog {
         if let Some(keyspace) = self.get(name).filter(|_| self.is_dropping(name)) {
             return Changed::Announced(keyspace.epoch);
         }
-        match self.at_rest(name) {
-            Ok(_) => {}
-            Err(why) => return Changed::Refused(why),
+        let may_never_end =
+            |it: &Partition| !it.damaged.is_empty() && self.level >= crate::level::DROP_DAMAGED;
+        if let Err(why) = self.at_rest_but(name, may_never_end) {
+            return Changed::Refused(why);
         }
         self.epoch += 1;
         let keyspace = self.keyspaces.get_mut(name).expect("at rest");
@@ -123,7 +134,7 @@ impl Catalog {
 
     /// Where partitions go to be on so many nodes, as older nodes plan it: whoever is up, wherever leaders live.
     fn spread(&self, keyspace: &Keyspace, replicas: usize) -> Vec<(String, Vec<NodeId>)> {
-        let on = |partition: &super::Partition| -> Vec<NodeId> {
+        let on = |partition: &Partition| -> Vec<NodeId> {
             partition.members.iter().map(|(_, node)| *node).collect()
         };
         let spread = Spread { replicas: keyspace.partitions.iter().map(on).collect() };

@@ -7,6 +7,7 @@ use super::plan::{Able, nodes};
 use super::{Catalog, Change, Partition, Planned};
 use crate::message::GroupId;
 use alloc::vec::Vec;
+use protocol::quorum::majority;
 use stdx::{Mutant, NodeId, Planted};
 
 impl Partition {
@@ -18,6 +19,14 @@ impl Partition {
     /// The replica on a node, unless it is damaged.
     pub(crate) fn sound_on(&self, node: NodeId) -> Option<NodeId> {
         self.replica_on(node).filter(|replica| self.counts_on(*replica))
+    }
+
+    /// Whether its sound replicas will never be a majority again. Amid a move either side may be the voters.
+    pub(crate) fn is_lost(&self) -> bool {
+        let lacks = |voters: &[(NodeId, NodeId)]| {
+            voters.iter().filter(|it| !self.damaged.contains(it)).count() < majority(voters.len())
+        };
+        lacks(self.serving()) && self.move_underway().is_none_or(|it| lacks(&it.to))
     }
 
     /// Whether of these replicas the one on `node` is damaged.

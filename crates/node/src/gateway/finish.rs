@@ -310,6 +310,9 @@ impl Node {
             }
             // A declaration asks others for keys that it would hide: one of them keeps it waiting.
             (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
+            (What::Gone { name, .. }, _) => {
+                format!("keyspace {name} is gone once a majority of each partition has closed it")
+            }
             _ => self.no_quorum(now, group),
         };
         let atomic = matches!(busy.what, What::Exec { .. });
@@ -362,6 +365,10 @@ impl Node {
         };
         if self.quorums.holds(group) {
             return format!("no quorum: too few replicas of keyspace {name} have answered");
+        }
+        let lost = self.catalog().partition(group).filter(|partition| partition.is_lost());
+        if let Some(nodes) = lost.and_then(super::show::damaged) {
+            return format!("no quorum: keyspace {name} is damaged beyond repair (nodes: {nodes})");
         }
         let seen = self.groups.get(&group).map(|group| (group.leader_node(), group.quorum(now)));
         match seen {

@@ -413,6 +413,17 @@ impl Node {
         self.request(now, group, (owner, write, operation), out);
     }
 
+    /// The drop of a keyspace does not wait for this group, now or later.
+    pub(crate) fn count_as_closed(&mut self, now: Now, group: GroupId, out: &mut Effects<Node>) {
+        for it in self.gateway.declarations.values_mut().filter(|it| it.step == Step::Close) {
+            if it.groups.front().is_some_and(|(id, _)| *id == group) {
+                let asked = it.op;
+                return self.resolve(now, asked, Outcome::Done(Vec::new()), out);
+            }
+            it.groups.retain(|(id, _)| *id != group);
+        }
+    }
+
     /// A request of a declaration is answered.
     pub(crate) fn declaration_step(
         &mut self,

@@ -82,7 +82,7 @@ impl Node {
     fn led_by(&self, partition: &Partition) -> Option<String> {
         let here = self.groups.get(&partition.group).and_then(|group| group.leader_node());
         let leader = here.or_else(|| self.hints.get(&partition.group).copied());
-        leader.map(|node| node.to_string())
+        leader.filter(|_| !partition.is_lost()).map(|node| node.to_string())
     }
 
     fn witness(&self, partition: &Partition) -> Option<NodeId> {

@@ -405,6 +405,11 @@ impl Node {
     /// Has that core write some of its keys once more.
     pub(crate) fn shorten(&mut self, now: Now, out: &mut Effects<Node>) {
         let Some(id) = self.pinning_quorum() else { return };
+        self.shorten_quorum(now, id, out);
+    }
+
+    /// The same of any core: about a chunk of its oldest records.
+    pub(crate) fn shorten_quorum(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         self.drive_quorum(now, id, self.quorums.members[&id].core.shorten(), out);
         self.settle_quorums(now, out);
     }

@@ -15,7 +15,8 @@
 //! | `crash 2`, `resign 2` | its power fails; it hears SIGTERM |
 //! | `start 2` | on its own disk; or `empty`, on its `copy`, with `level=6` |
 //! | `copy 2` | takes a copy of its disk |
-//! | `rot 2` | a bit flips where the log of a node that is down first says `rotten` |
+//! | `rot 2` | a bit flips where its log first says `rotten` |
+//! | `scrub 2` | it reads its log back, and is given ten seconds to vacate what is damaged |
 //! | `show 1 a` | what KEYSPACE SHOW at a node says of replicas, damage and moves |
 //! | `disk 2 200` | its writes take so many milliseconds |
 //! | `isolate 2`, `heal` | nothing comes from it or gets to it; all hear each other |
@@ -33,6 +34,7 @@ use crate::{CATALOG_GROUP, Event};
 use alloc::collections::BTreeSet;
 use core::str::FromStr;
 use stdx::Mutant;
+use storage::Scrubbed;
 
 #[derive(Default)]
 struct Story {
@@ -136,6 +138,7 @@ impl Story {
                 cluster.start(place(n));
             }
             ["rot", n] => cluster.rot(place(n)),
+            ["scrub", n] => return vec![format!("log of node {n}: {}", cluster.scrub(place(n)))],
             ["show", n, name] => return vec![cluster.shown(place(n), name)],
             ["disk", n, millis] => cluster.delays[place(n)] = number(millis),
             ["isolate", n] => {
@@ -193,8 +196,26 @@ impl Cluster {
     }
 
     fn rot(&mut self, n: usize) {
-        let disk = self.down[n].take().expect("it is down");
-        self.down[n] = Some(repairs::rot(disk, LogConfig::default()));
+        let open = self.nodes[n].as_mut().map(|(_, log)| log.disk_mut());
+        let disk = open.or(self.down[n].as_mut()).expect("it has a disk");
+        *disk = repairs::rot(core::mem::take(disk), LogConfig::default());
+    }
+
+    fn scrub(&mut self, n: usize) -> &'static str {
+        let mut state = "sound";
+        for _ in 0..400 {
+            let (host, log) = self.running(n);
+            match log.scrub(1 << 20) {
+                Scrubbed::Sound(_) => {}
+                Scrubbed::Done => return state,
+                Scrubbed::Flawed(flaw) => {
+                    host.request(Request::Vacate { before: flaw.before }).unwrap();
+                    state = "was damaged, and is written anew";
+                }
+            }
+            self.pass(25);
+        }
+        "damaged still"
     }
 
     fn shown(&mut self, n: usize, name: &str) -> String {
@@ -242,7 +263,7 @@ impl Cluster {
 
 #[test]
 fn scripts_print_what_they_say() {
-    files::check("testdata/scripts", 19, |text| Story::run(text, Planted::NONE));
+    files::check("testdata/scripts", 22, |text| Story::run(text, Planted::NONE));
 }
 
 #[test]
@@ -257,6 +278,8 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::IgnoreSlowness, include_str!("../../testdata/scripts/slow_node.txt")),
         (Mutant::HearRestored, include_str!("../../testdata/scripts/lost_disk.txt")),
         (Mutant::HideDamage, include_str!("../../testdata/scripts/damaged.txt")),
+        (Mutant::VacateInSilence, include_str!("../../testdata/scripts/scrubbed.txt")),
+        (Mutant::DropUnclosed, include_str!("../../testdata/scripts/damaged_dropping.txt")),
         (Mutant::LeaveToAnybody, include_str!("../../testdata/scripts/left_alone.txt")),
         (Mutant::BackupTorn, include_str!("../../testdata/scripts/backup.txt")),
         (Mutant::ServePartial, include_str!("../../testdata/scripts/backup.txt")),

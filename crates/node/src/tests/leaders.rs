@@ -15,6 +15,7 @@ pub(super) struct Cluster {
     pub(super) down: Vec<Option<SimDisk>>,
     pub(super) configure: Box<dyn Fn(u64) -> Config>,
     mail: VecDeque<(NodeId, NodeId, Packet)>,
+    engines: Vec<Engine<SimDisk>>,
     /// The write under way at each node, and when it ends.
     writes: Vec<Option<(u64, Batch)>>,
     /// How long each disk takes, in milliseconds.
@@ -48,6 +49,7 @@ impl Cluster {
             down: (0..size).map(|_| Some(SimDisk::default())).collect(),
             configure: Box::new(configure),
             mail: VecDeque::new(),
+            engines: (0..size).map(|_| engine().0).collect(),
             writes: (0..size).map(|_| None).collect(),
             delays: vec![0; size],
             now: 1,
@@ -86,6 +88,7 @@ impl Cluster {
         let mut disk = log.into_disk();
         disk.crash(&mut Prng::new(self.now));
         (self.down[n], self.writes[n]) = (Some(disk), None);
+        self.engines[n] = engine().0;
         self.mail.retain(|(from, to, _)| ![from.0, to.0].contains(&(n as u64 + 1)));
     }
 
@@ -144,6 +147,10 @@ impl Cluster {
                     }
                     Action::Output(told @ (Output::Event(_) | Output::Stop(_))) => {
                         self.told.push((n, told));
+                    }
+                    Action::Output(Output::Table(ask)) => {
+                        let answer = self.engines[n].carry_out(ask).unwrap();
+                        answer.into_iter().for_each(|it| host.request(Request::Table(it)).unwrap());
                     }
                     Action::Output(_) => {}
                 }

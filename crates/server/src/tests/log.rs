@@ -27,6 +27,9 @@ impl Journal for Failing {
     fn is_short(&self) -> bool {
         true
     }
+    fn scrub(&mut self) -> storage::Scrubbed {
+        storage::Scrubbed::Done
+    }
 }
 
 fn job(first: u64) -> Job {

@@ -296,6 +296,8 @@ impl<'a> Walk<'a> {
             staging: super::Staging::default(),
             last_size: 0,
             name: slots::Name::default(),
+            pass: None,
+            flaw: None,
             failed: false,
         };
         let (next, start) = (self.next, self.start);

@@ -5,7 +5,7 @@ use super::{LogError, slots};
 use crate::{Disk, DiskError};
 use std::borrow::Cow;
 
-/// How much of a file is read at once.
+/// How much of a file a start reads at once.
 const WINDOW: u64 = 1 << 20;
 
 /// A header that verifies, in the place it names.
@@ -34,21 +34,28 @@ pub(super) fn batch_of(bytes: &[u8]) -> Option<(Header, Cow<'_, [u8]>)> {
 }
 
 /// A stretch of a file in memory.
-struct Window<'a, D: Disk> {
+pub(super) struct Window<'a, D: Disk> {
     disk: &'a mut D,
     file: String,
     len: u64,
     from: u64,
+    /// How much is read at once, at least.
+    width: u64,
     bytes: Vec<u8>,
 }
 
-impl<D: Disk> Window<'_, D> {
+impl<'a, D: Disk> Window<'a, D> {
+    /// Holds nothing yet of a file, which counts up to `len`.
+    pub(super) fn new(disk: &'a mut D, (file, len): (String, u64), width: u64) -> Window<'a, D> {
+        Window { disk, file, len, from: u64::MAX, width, bytes: Vec::new() }
+    }
+
     /// `len` bytes at `offset`, or what the file has of them.
-    fn get(&mut self, offset: u64, len: u64) -> Result<&[u8], DiskError> {
+    pub(super) fn get(&mut self, offset: u64, len: u64) -> Result<&[u8], DiskError> {
         let len = len.min(self.len - offset);
         let held = offset >= self.from && offset + len <= self.from + self.bytes.len() as u64;
         if !held {
-            let read = len.max(WINDOW).min(self.len - offset);
+            let read = len.max(self.width).min(self.len - offset);
             self.bytes.resize(usize::try_from(read).unwrap_or(usize::MAX), 0);
             self.from = offset;
             self.disk.read_at(&self.file, offset, &mut self.bytes)?;
@@ -67,8 +74,7 @@ pub(super) fn files<D: Disk>(disk: &mut D) -> Result<Vec<File>, LogError> {
         let Some(slot) = slots::slot_of(&file) else {
             continue;
         };
-        // Nothing of this file is held yet.
-        let mut window = Window { disk: &mut *disk, file, len, from: u64::MAX, bytes };
+        let mut window = Window { bytes, ..Window::new(&mut *disk, (file, len), WINDOW) };
         let mut found = scan(&mut window, slot)?;
         bytes = window.bytes;
         let newest = found.iter().map(|batch| batch.header.segment).max().unwrap_or(0);

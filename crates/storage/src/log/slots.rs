@@ -22,6 +22,13 @@ pub(super) struct Segment {
     pub(super) end: Position,
 }
 
+impl Segment {
+    /// No batch fits any more, and only segments of the usual size are recycled.
+    pub(super) fn condemn(&mut self) {
+        self.size = 0;
+    }
+}
+
 /// Which slots exist and which are ready.
 #[derive(Clone, Debug)]
 pub(super) struct Slots {

@@ -102,6 +102,7 @@ fn run(seed: u64, planted: Planted, seen: &mut Seen) -> Result<(), String> {
                 model
                     .check(&found, recovery.next, recovery.start)
                     .map_err(|e| format!("life {life}: {e}"))?;
+                crate::scrub::pass(&mut log).map_err(|flaw| format!("life {life}: {flaw:?}"))?;
                 seen.torn += u64::from(recovery.torn.is_some());
                 seen.lost += u64::from((recovery.next.0 as usize) < model.records.len());
                 seen.kept_unsynced += u64::from(recovery.next > model.durable);

@@ -25,3 +25,18 @@ fn planted_bugs_of_repairs_are_found() {
         assert!(seeds.into_iter().any(finds), "{mutant:?} goes unnoticed");
     }
 }
+
+#[test]
+fn damaged_segments_are_vacated_amid_faults() {
+    hold(0..24, &["segments vacated", "crashes amid vacating"], Options::misreads);
+}
+
+#[test]
+fn planted_bugs_of_vacating_are_found() {
+    crate::quiet();
+    for mutant in [Mutant::VacateAtOnce, Mutant::VacateInSilence] {
+        let options = |seed| Options { planted: Planted::one(mutant), ..Options::misreads(seed) };
+        let finds = |seed| !run_seed(seed, options(seed)).verdict.is_ok();
+        assert!((0..24).any(finds), "{mutant:?} goes unnoticed");
+    }
+}

@@ -1,8 +1,16 @@
-//! A byte changes in a node's log, and the node gets a new replica while the keyspace is written.
+//! A byte changes in a node's log. If a start finds it, the node gets a new replica; before that it needs nobody.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, page};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
+
+fn rot(cluster: &Cluster, node: usize) {
+    let log = File::options().read(true).write(true).open(cluster.folder(node).join("wal-000001"));
+    let (log, mut head) = (log.expect("its first segment"), vec![0; 1 << 20]);
+    log.read_exact_at(&mut head, 0).expect("a segment is longer");
+    let at = head.windows(6).position(|it| it == b"rotten").expect("it was acknowledged");
+    log.write_all_at(b"g", at as u64).expect("a file of our own");
+}
 
 #[test]
 fn a_damaged_replica_is_replaced() {
@@ -16,11 +24,7 @@ fn a_damaged_replica_is_replaced() {
         assert_eq!(client.text(line), "OK");
     }
     cluster.kill(node);
-    let log = File::options().read(true).write(true).open(cluster.folder(node).join("wal-000001"));
-    let (log, mut head) = (log.expect("its first segment"), vec![0; 1 << 20]);
-    log.read_exact_at(&mut head, 0).expect("a segment is longer");
-    let at = head.windows(6).position(|it| it == b"rotten").expect("it was acknowledged");
-    log.write_all_at(b"g", at as u64).expect("a file of our own");
+    rot(&cluster, node);
     cluster.launch(third);
     cluster.launch(node);
     cluster.wait_ready(node);
@@ -32,4 +36,28 @@ fn a_damaged_replica_is_replaced() {
     }
     assert_eq!(own.text("READONLY"), "OK");
     assert_eq!(own.text("GET a:2"), "rotten");
+}
+
+#[test]
+fn logs_that_rot_while_they_are_used_are_written_anew() {
+    let mut cluster = Cluster::start("scrub = \"100ms\"");
+    // So the only two copies of the write are damaged.
+    let third = cluster.leader() % 3 + 1;
+    cluster.kill(third);
+    let nodes = cluster.running();
+    for line in ["SET k rotten", "SET l after"] {
+        assert_eq!(cluster.client(nodes[0]).text(line), "OK");
+    }
+    nodes.iter().for_each(|node| rot(&cluster, *node));
+    for node in nodes {
+        cluster.wait_until(node, |http| {
+            let lines = ["atoll_log_flaws_total 1", "atoll_log_flawed 0"];
+            page(http, "/metrics").is_some_and(|it| lines.iter().all(|line| it.contains(line)))
+        });
+        assert!(!cluster.folder(node).join("wal-000001").exists());
+        cluster.kill(node);
+    }
+    (1..=3).for_each(|node| cluster.launch(node));
+    cluster.wait_ready(third);
+    assert_eq!(cluster.client(third).text("GET k"), "rotten");
 }

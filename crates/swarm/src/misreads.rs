@@ -1,0 +1,52 @@
+//! Logs are scrubbed, and now and then a bit is read wrong (profile `Misreads`): its file must go, and nothing else
+//! may be taken for a flaw.
+//!
+//! The bit is right again afterwards. So any node may crash at any moment of vacating, all of them at once too, and has
+//! no excuse for having forgotten anything. A start that does meet damage is the matter of `rot`.
+
+use crate::report::Verdict;
+use crate::run::Run;
+use node::Request;
+use sim::disk::Fault;
+use sim::{SimDisk, What};
+use stdx::{NodeId, Prng};
+use storage::{Log, Scrubbed};
+
+/// Bytes that are read back in a tick.
+const PIECE: u64 = 2048;
+
+/// Scrubs to the end of the pass while a bit is flipped; whether it was found.
+fn misread(log: &mut Log<SimDisk>, prng: &mut Prng) -> bool {
+    let Some((file, byte)) = log.disk().place(prng.next_u64()) else { return false };
+    let flip = Fault::BitFlip { file, bit: byte * 8 };
+    log.disk_mut().inject(flip.clone());
+    let end =
+        std::iter::repeat_with(|| log.scrub(PIECE)).find(|it| !matches!(it, Scrubbed::Sound(_)));
+    log.disk_mut().inject(flip);
+    end != Some(Scrubbed::Done)
+}
+
+impl Run<'_> {
+    /// What the server's task does, once a tick. While the disk `is_faulty` it may misread.
+    pub(crate) fn scrub(&mut self, node: NodeId, is_faulty: bool) -> Result<(), Verdict> {
+        let prng = &mut self.prng.fork(node.0).fork(self.world.now().0);
+        let Some(log) = self.world.log_mut(node) else { return Ok(()) };
+        match log.scrub(PIECE) {
+            Scrubbed::Flawed(flaw) if self.vacating.contains(&node) => {
+                let _ = self.world.request(node, Request::Vacate { before: flaw.before });
+            }
+            Scrubbed::Flawed(flaw) => {
+                return Err(Verdict::Unsafe(format!(
+                    "node {node} condemns a sound file: {flaw:?}"
+                )));
+            }
+            _ if self.vacating.remove(&node) => self.counters.add("segments vacated", 1),
+            _ if is_faulty && prng.chance(1, 4) && misread(log, prng) => {
+                self.world.record(Some(node), || What::Note("finds a flaw in its log".into()));
+                self.vacating.insert(node);
+            }
+            Scrubbed::Sound(_) | Scrubbed::Done => {}
+        }
+        Ok(())
+    }
+}
