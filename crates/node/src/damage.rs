@@ -52,24 +52,39 @@ impl Node {
         place: String,
         out: &mut Effects<Node>,
     ) {
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let (info, reads) = (group.info.clone(), core::mem::take(&mut group.reads));
-        group.queue.clear();
-        let keyspace = info.keyspace.name.clone();
-        self.damaged.insert(id, Lost { info, place: place.clone() });
-        self.said.retain(|(said, _)| *said != id);
-        self.timers.set(Timer::Raft(id), None);
-        self.timers.set(Timer::Expiry(id), None);
-        self.tend_no_more(id, out);
-        if id != CATALOG_GROUP {
-            let group = self.groups.remove(&id).expect("served until now");
-            self.census.remove(id, &group);
-            self.sweep.dissolve(*group);
+        let Some(group) = self.groups.get(&id) else { return };
+        let keyspace = group.info.keyspace.name.clone();
+        self.give_up(now, &[id], &place, out);
+        Node::event(out, Event::Damaged { keyspace, place });
+    }
+
+    /// These replicas count as lost from now on. One record says so for all: it names every replica of the node.
+    pub(crate) fn give_up(
+        &mut self,
+        now: Now,
+        ids: &[GroupId],
+        place: &str,
+        out: &mut Effects<Node>,
+    ) {
+        let mut askers = Vec::new();
+        for id in ids.iter().copied() {
+            let group = self.groups.get_mut(&id).expect("served until now");
+            askers.extend(core::mem::take(&mut group.reads).values().map(|it| (id, it.asker)));
+            group.queue.clear();
+            self.damaged.insert(id, Lost { info: group.info.clone(), place: place.into() });
+            self.said.retain(|(said, _)| *said != id);
+            self.timers.set(Timer::Raft(id), None);
+            self.timers.set(Timer::Expiry(id), None);
+            self.tend_no_more(id, out);
+            if id != CATALOG_GROUP {
+                let group = self.groups.remove(&id).expect("served until now");
+                self.census.remove(id, &group);
+                self.sweep.dissolve(*group);
+            }
         }
         self.note_losses(now, out);
-        Node::event(out, Event::Damaged { keyspace, place });
-        for read in reads.values() {
-            self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
+        for (id, asker) in askers {
+            self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
         }
     }
 
@@ -166,24 +181,27 @@ impl Node {
         !self.foreseen.is_empty() && !self.config.planted.is(Mutant::ReleaseUnclaimedDamage)
     }
 
-    /// Whether the record of a replica that is to be created may be among what is lost, and with it votes that must not
-    /// be given twice: then it counts as damaged.
-    pub(crate) fn is_lost_before_it_begins(
+    /// Takes from the replicas that are to be created those whose record may be among what is lost, and with it votes
+    /// that must not be given twice: they count as damaged.
+    pub(crate) fn sort_out_lost(
         &mut self,
         now: Now,
-        info: &Replica,
+        missing: &mut Vec<Replica>,
         out: &mut Effects<Node>,
-    ) -> bool {
-        let id = info.group;
-        let is_old = self.foreseen.get(&id) == Some(&info.replica);
-        let Some(place) = self.suspected(id, Position(0)).filter(|_| is_old) else {
-            return false;
-        };
-        let keyspace = info.keyspace.name.clone();
-        self.damaged.insert(id, Lost { info: info.clone(), place: place.clone() });
-        self.note_losses(now, out);
-        Node::event(out, Event::Damaged { keyspace, place });
-        true
+    ) {
+        let all = missing.len();
+        missing.retain(|info| {
+            let is_old = self.foreseen.get(&info.group) == Some(&info.replica);
+            let Some(place) = self.suspected(info.group, Position(0)).filter(|_| is_old) else {
+                return true;
+            };
+            self.damaged.insert(info.group, Lost { info: info.clone(), place: place.clone() });
+            Node::event(out, Event::Damaged { keyspace: info.keyspace.name.clone(), place });
+            false
+        });
+        if missing.len() < all {
+            self.note_losses(now, out);
+        }
     }
 }
 

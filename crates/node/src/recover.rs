@@ -87,6 +87,7 @@ pub(crate) fn rebuild(
         foreseen: BTreeMap::new(),
         unrepaired_until: BTreeMap::new(),
         lost_since: BTreeMap::new(),
+        closing_until: BTreeMap::new(),
         hints: BTreeMap::new(),
         alive: Default::default(),
         liveness: Default::default(),
@@ -282,7 +283,7 @@ impl Node {
             })
             .filter(|info| !self.moves.is_gone(info.group, info.replica))
             .collect();
-        missing.retain(|info| !self.is_lost_before_it_begins(now, info, out));
+        self.sort_out_lost(now, &mut missing, out);
         let founders = |info: &Replica| {
             let it = self.catalog().partition(info.group)?.newest_move.as_ref()?;
             Some((info.group, it.founders.clone()))

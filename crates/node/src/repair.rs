@@ -24,6 +24,9 @@ use stdx::{Mutant, NodeId, Now};
 /// In election timeouts: after a move that was given up no repair begins for so long. An operator may want the
 /// partition elsewhere, and a disk that spoils each new replica must not keep a leader sending.
 const RESPITE: u32 = 20;
+/// In election timeouts: so long a damaged partition that is dropped has to close. And to find out who is up: a node
+/// that starts believes it of all.
+const GRACE: u32 = 10;
 
 impl Node {
     /// Takes the steps that are this node's; looks again after an election timeout, if some may be left.
@@ -35,8 +38,8 @@ impl Node {
         let group = &self.groups[&CATALOG_GROUP];
         let replicas = self.unreported();
         let repairs = group.raft.is_leading() && !self.catalog().damaged().is_empty();
-        let again = (repairs || !replicas.is_empty()).then(|| now.mono + self.config.election.1);
-        self.timers.set(Timer::Repair, again);
+        let again = repairs || !replicas.is_empty() || !self.closing_until.is_empty();
+        self.timers.set(Timer::Repair, again.then(|| now.mono + self.config.election.1));
         if let Some(leader) = group.leader_node().filter(|_| !replicas.is_empty()) {
             // A promise that they never speak again, though the next start may find nothing wrong with them.
             out.send(leader, self.packet(Content::Damaged { replicas }));
@@ -65,14 +68,25 @@ impl Node {
         }
     }
 
+    /// Only if enough are up to do the same: else a group that could yet close would be neither closed nor known to be
+    /// lost.
     fn give_up_dropped(&mut self, now: Now, out: &mut Effects<Node>) {
         if self.level < crate::level::DROP_DAMAGED {
             return; // The catalog's leader may wait for nothing but the group.
         }
         let damaged = self.catalog().partitions().filter(|(_, it)| !it.damaged.is_empty());
         let dropped = damaged.filter(|(keyspace, _)| self.catalog().is_dropping(&keyspace.name));
-        for id in dropped.map(|(_, it)| it.group).collect::<Vec<_>>() {
-            self.serve_no_more(now, id, "another replica, and the keyspace is dropped".into(), out);
+        let held = dropped.map(|(_, it)| it.group).filter(|id| self.groups.contains_key(id));
+        let grace = now.mono + self.config.election.1 * GRACE;
+        let until = |id| self.closing_until.get(&id).copied().unwrap_or(grace);
+        self.closing_until = held.map(|id| (id, until(id))).collect();
+        let is_hasty = self.config.planted.is(Mutant::GiveUpInVain);
+        let up = |node| node == self.identity.node || self.answers(now, node) || is_hasty;
+        let ends = |id: &_| self.catalog().partition(*id).is_some_and(|it| it.is_lost_without(up));
+        let late = self.closing_until.iter().filter(|(_, until)| **until <= now.mono);
+        let due: Vec<_> = late.map(|(id, _)| *id).filter(ends).collect();
+        if !due.is_empty() {
+            self.give_up(now, &due, "another replica, and the keyspace is dropped", out);
         }
     }
 

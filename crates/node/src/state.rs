@@ -57,6 +57,8 @@ pub struct Node {
     pub(crate) unrepaired_until: BTreeMap<GroupId, Instant>,
     /// There too: since when partitions are known to be lost.
     pub(crate) lost_since: BTreeMap<GroupId, Instant>,
+    /// When the sound replicas of damaged partitions that are dropped may give themselves up (`repair`).
+    pub(crate) closing_until: BTreeMap<GroupId, Instant>,
     /// Who leads groups that have no replica here, as far as their members said.
     pub(crate) hints: BTreeMap<GroupId, NodeId>,
     /// Who is heard here, and who answers anybody.

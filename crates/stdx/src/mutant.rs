@@ -419,6 +419,8 @@ pub enum Mutant {
     VacateInSilence,
     /// node: a partition is dropped without being closed as soon as one replica is damaged.
     DropUnclosed,
+    /// node: the sound replicas of a damaged partition that is dropped give up, though too few are up to make it lost.
+    GiveUpInVain,
     /// node: a keyspace is left to one of its replicas, which may be in quarantine, by another.
     LeaveToAnybody,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.

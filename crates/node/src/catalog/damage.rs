@@ -21,10 +21,16 @@ impl Partition {
         self.replica_on(node).filter(|replica| self.counts_on(*replica))
     }
 
-    /// Whether its sound replicas will never be a majority again. Amid a move either side may be the voters.
+    /// Whether its sound replicas will never be a majority again.
     pub(crate) fn is_lost(&self) -> bool {
+        self.is_lost_without(|_| false)
+    }
+
+    /// Whether it would be lost without the replicas on these nodes. Amid a move either side may be the voters.
+    pub(crate) fn is_lost_without(&self, nodes: impl Fn(NodeId) -> bool) -> bool {
         let lacks = |voters: &[(NodeId, NodeId)]| {
-            voters.iter().filter(|it| !self.damaged.contains(it)).count() < majority(voters.len())
+            let left = voters.iter().filter(|it| !self.damaged.contains(it) && !nodes(it.1));
+            left.count() < majority(voters.len())
         };
         lacks(self.serving()) && self.move_underway().is_none_or(|it| lacks(&it.to))
     }

@@ -1,7 +1,7 @@
 //! KEYSPACE DROP and KEYSPACE ALTER.
 
 use super::keyspace::text;
-use super::{Busy, What};
+use super::{Busy, Owner, What};
 use crate::api::ConnId;
 use crate::catalog::{CATALOG_GROUP, Change, Served};
 use crate::contract;
@@ -130,6 +130,13 @@ impl Node {
     /// who waits for an element may have none.
     fn leave_dropped(&mut self, now: Now, out: &mut Effects<Node>) {
         const ENDED: &str = "UNKNOWN outcome: the partition has ended while this waited";
+        // That of a declaration has none either, and nobody waits for it: `drive_declarations` begins anew.
+        let declaring = self.gateway.ops.iter().filter(|(_, op)| {
+            matches!(op.owner, Owner::Declaration(_)) && self.catalog().is_past(op.group)
+        });
+        for number in declaring.map(|(number, _)| *number).collect::<Vec<_>>() {
+            self.gateway.take(number);
+        }
         let outcome = |op: &super::Op| match op.operation {
             _ if !(op.write && op.sent) => Some(Outcome::Stale(self.catalog().epoch)),
             Operation::Wait { .. } => Some(Outcome::Done(vec![Reply::err(ENDED)])),

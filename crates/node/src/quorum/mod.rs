@@ -276,7 +276,7 @@ impl Node {
         if self.catalog().register().get(me).is_none() {
             return;
         }
-        let missing: Vec<Replica> = self
+        let mut missing: Vec<Replica> = self
             .catalog()
             .partitions()
             .filter(|(keyspace, _)| keyspace.active)
@@ -292,10 +292,8 @@ impl Node {
                 Replica { group: keyspace.group, replica: me, keyspace }
             })
             .collect();
+        self.sort_out_lost(now, &mut missing, out);
         for info in missing {
-            if self.is_lost_before_it_begins(now, &info, out) {
-                continue;
-            }
             out.persist(Record::Created(Box::new(info.clone())));
             let keyspace = info.keyspace.name.clone();
             self.revive_quorum(now, info, Vec::new());

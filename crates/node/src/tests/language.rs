@@ -195,7 +195,7 @@ impl Cluster {
         format!("{line}: {}", self.answers(n))
     }
 
-    fn rot(&mut self, n: usize) {
+    pub(super) fn rot(&mut self, n: usize) {
         let open = self.nodes[n].as_mut().map(|(_, log)| log.disk_mut());
         let disk = open.or(self.down[n].as_mut()).expect("it has a disk");
         *disk = repairs::rot(core::mem::take(disk), LogConfig::default());
@@ -263,7 +263,7 @@ impl Cluster {
 
 #[test]
 fn scripts_print_what_they_say() {
-    files::check("testdata/scripts", 22, |text| Story::run(text, Planted::NONE));
+    files::check("testdata/scripts", 23, |text| Story::run(text, Planted::NONE));
 }
 
 #[test]
@@ -280,6 +280,7 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::HideDamage, include_str!("../../testdata/scripts/damaged.txt")),
         (Mutant::VacateInSilence, include_str!("../../testdata/scripts/scrubbed.txt")),
         (Mutant::DropUnclosed, include_str!("../../testdata/scripts/damaged_dropping.txt")),
+        (Mutant::GiveUpInVain, include_str!("../../testdata/scripts/damaged_closing.txt")),
         (Mutant::LeaveToAnybody, include_str!("../../testdata/scripts/left_alone.txt")),
         (Mutant::BackupTorn, include_str!("../../testdata/scripts/backup.txt")),
         (Mutant::ServePartial, include_str!("../../testdata/scripts/backup.txt")),

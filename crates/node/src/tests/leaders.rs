@@ -254,7 +254,7 @@ impl Cluster {
     }
 }
 
-fn planted(planted: Planted) -> impl Fn(u64) -> Config {
+pub(super) fn planted(planted: Planted) -> impl Fn(u64) -> Config {
     move |n| Config { planted, misses: (0, 1), ..config(n) }
 }
 

@@ -2,6 +2,7 @@
 //! goes by itself the scripts `damaged*.txt` tell.
 
 use super::hostile::small;
+use super::leaders::{Cluster, planted};
 use super::*;
 use crate::message::Record;
 use sim::disk::Fault;
@@ -215,4 +216,54 @@ fn over_quorums_a_damaged_replica_stays_in_sight() {
     assert_eq!(trio.run(0, 1, &["KEYSPACE DROP x"]), "+OK");
     trio.turns(3_000);
     assert_eq!(trio.lost(), []);
+}
+
+/// With a record for each of 1,024, the real binary wrote 100 MB and took 500 MB more memory.
+#[test]
+fn sound_replicas_are_given_up_by_one_record_and_raise_no_alarm() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(2_000);
+    cluster.run(0, "KEYSPACE CREATE x PARTITIONS 32");
+    (0..100).for_each(|key| cluster.run(0, &format!("SET x:{key} rotten")));
+    for _ in 0..3 {
+        cluster.pass(1_000);
+        cluster.run(0, "INCR after");
+    }
+    [1, 2].into_iter().for_each(|n| cluster.crash(n));
+    (0..100).for_each(|_| cluster.rot(2));
+    cluster.start(2);
+    cluster.pass(5_000);
+    assert!(cluster.core(0).catalog().damaged().len() > 25);
+    let before = cluster.core(0).logged;
+    cluster.run(0, "KEYSPACE DROP x");
+    cluster.pass(10_000);
+    assert!(cluster.core(0).catalog().get("x").is_none());
+    let written = cluster.core(0).logged - before;
+    assert!(written < 8_000, "{written} bytes");
+    let alarm =
+        |it: &(usize, Output)| matches!(it, (0, Output::Event(crate::Event::Damaged { .. })));
+    assert!(!cluster.told.iter().any(alarm));
+}
+
+#[test]
+fn who_began_a_drop_that_another_has_ended_asks_no_more() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(2_000);
+    let first = cluster.leaders()[&crate::CATALOG_GROUP];
+    let (holder, third) = ((first + 1) % 3, (first + 2) % 3);
+    let node = |n: usize| NodeId(n as u64 + 1);
+    cluster.run(first, "KEYSPACE CREATE x REPLICATION raft N=1");
+    cluster.run(first, &format!("KEYSPACE MOVE x TO {}", node(holder)));
+    cluster.pass(3_000);
+    cluster.run(first, "SET x:k v");
+    cluster.crash(holder);
+    cluster.run(first, "KEYSPACE DROP x");
+    assert!(cluster.core(first).gateway.ops.values().any(|op| op.group == X && op.sent));
+    cluster.sides = vec![[node(first)].into(), [node(holder), node(third)].into()];
+    cluster.start(holder);
+    cluster.pass(5_000);
+    cluster.sides.clear();
+    cluster.pass(5_000);
+    assert!(cluster.core(first).catalog().is_past(X));
+    assert!(cluster.core(first).gateway.ops.values().all(|op| op.group != X));
 }
