@@ -19,7 +19,7 @@ use alloc::collections::BTreeMap;
 use protocol::Effects;
 use raft::Kind;
 use stdx::{Mutant, NodeId, Now, Position};
-use storage::GroupMask;
+use storage::Groups;
 
 impl Node {
     /// Whether a message of consensus brings what was sealed. What does not is dropped, as if the link had lost
@@ -101,7 +101,7 @@ impl Node {
     }
 
     /// Whether a damaged replica accounts for damage under these tags.
-    pub(crate) fn claims(&self, groups: GroupMask) -> bool {
+    pub(crate) fn claims(&self, groups: &Groups) -> bool {
         self.damaged.keys().any(|id| groups.covers(tag(*id)))
     }
 

@@ -382,10 +382,10 @@ impl protocol::Record for Record {
     }
 }
 
-/// The tag of notes, which a node can do without: damage there must not stop it. Every 62nd group shares it.
+/// The tag of notes, which a node can do without: damage there must not stop it. Group 62 shares it.
 const NOTES: u64 = 62;
 
-/// The tag of a group's records in the log. The log reports damage by tags modulo 64: those of the catalog and
+/// The tag of a group's records in the log, for good. The log may report damage by tags modulo 64: those of the catalog and
 /// of the node's own records must not be shared, since damage there stops the whole node.
 pub(crate) fn tag(group: GroupId) -> u64 {
     const SHARED: u64 = 62;

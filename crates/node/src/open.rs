@@ -161,7 +161,7 @@ pub fn start<D: Disk>(
 ) -> Result<Opened<D>, OpenError> {
     validate(&config)?;
     for damage in &recovery.damage {
-        if touches_identity(damage.groups) {
+        if touches_identity(&damage.groups) {
             let place = format!("{} offset {}", damage.file, damage.offset);
             return Err(OpenError::Damaged(place));
         }
@@ -222,7 +222,7 @@ fn findings(core: &Node, torn: Option<&Torn>) -> Result<Vec<Event>, OpenError> {
         let place = format!("{} offset {}", torn.file, torn.offset);
         events.push(Event::TornTail { place });
     }
-    for damage in core.suspect.iter().filter(|damage| !core.claims(damage.groups)) {
+    for damage in core.suspect.iter().filter(|damage| !core.claims(&damage.groups)) {
         // Of a replica whose creation was in it, or of one that is long gone.
         events.push(Event::Damaged { keyspace: "(none known)".into(), place: damage.to_string() });
     }

@@ -25,7 +25,7 @@ use protocol::{Effects, Protocol};
 use raft::Raft;
 use sorted::Found;
 use stdx::{Duration, Mutant, NodeId, Now, Position, Prng};
-use storage::{Damage, GroupMask, TableId};
+use storage::{Damage, Groups, TableId};
 
 /// What [`crate::open`] knows before the records are read.
 #[derive(Clone, Debug)]
@@ -351,6 +351,6 @@ pub(crate) fn first_replicas(me: NodeId, cluster: &Cluster) -> Vec<Replica> {
 }
 
 /// Whether damage makes it impossible to know what this node is.
-pub(crate) fn touches_identity(groups: GroupMask) -> bool {
+pub(crate) fn touches_identity(groups: &Groups) -> bool {
     groups.covers(crate::NODE_RECORDS) || groups.covers(tag(CATALOG_GROUP))
 }

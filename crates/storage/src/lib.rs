@@ -11,6 +11,7 @@
 //! | `disk` | [`Disk`]: the blocking verbs over named files |
 //! | `log` | [`Log`]: append, sync, release, replay; one per node, one sync for all its groups |
 //! | `log/layout` | the bytes of a batch on disk, and their checksums |
+//! | `log/roster` | [`Groups`]: whose records a damaged batch held |
 //! | `log/scan` | every batch header that verifies, file by file |
 //! | `log/recover` | what of them is the log: kept, torn, damaged |
 //! | `log/scrub` | [`Log::scrub`]: the log is read back while it is in use |
@@ -42,7 +43,7 @@ pub mod table;
 
 pub use checksum::{crc32c, crc32c_append};
 pub use disk::{Disk, DiskError};
-pub use log::{Damage, Flaw, GroupMask, Log, LogConfig, LogError, Recovery, Scrubbed, Torn};
+pub use log::{Damage, Flaw, Groups, Log, LogConfig, LogError, Recovery, Scrubbed, Torn};
 pub use table::{
     Answer, Ask, CachedTable, Cleared, Engine, EngineConfig, EngineError, Forgotten, Lookup,
     MemoryTable, MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window,

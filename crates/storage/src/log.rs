@@ -3,18 +3,21 @@
 mod error;
 mod layout;
 mod recover;
+mod roster;
 mod scan;
 mod scrub;
 mod slots;
 mod staging;
 
 pub use error::LogError;
+pub use roster::Groups;
 pub use scrub::{Flaw, Scrubbed};
 
 use crate::Disk;
 use core::fmt;
 use core::ops::Range;
 use layout::{Before, Place, Records};
+use roster::Roster;
 use slots::{Name, Segment, Slots};
 use staging::Staging;
 use std::collections::VecDeque;
@@ -43,28 +46,6 @@ impl Default for LogConfig {
             ahead: 1,
             planted: Planted::NONE,
         }
-    }
-}
-
-/// A set of groups, by tag modulo 64: it may name too many, never too few.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GroupMask(pub u64);
-
-impl GroupMask {
-    /// No group.
-    pub const NONE: GroupMask = GroupMask(0);
-    /// Every group.
-    pub const ALL: GroupMask = GroupMask(u64::MAX);
-
-    /// The set with `group`.
-    #[must_use]
-    pub fn with(self, group: u64) -> GroupMask {
-        GroupMask(self.0 | 1 << (group % 64))
-    }
-
-    /// Whether `group` may be in the set.
-    pub fn covers(self, group: u64) -> bool {
-        self.0 & (1 << (group % 64)) != 0
     }
 }
 
@@ -101,7 +82,7 @@ pub struct Damage {
     /// How many bytes up to the next that can be read, or the end of the file.
     pub len: u64,
     /// The groups that may have lost records.
-    pub groups: GroupMask,
+    pub groups: Groups,
     /// The records lost.
     pub positions: Range<Position>,
 }
@@ -137,8 +118,9 @@ pub struct Log<D: Disk> {
     /// What the last two headers appended say of it: the older of the two is what may be recycled, once both
     /// are durable (crate invariants).
     claimed: [Position; 2],
-    /// The last batch.
+    /// The last batch, and its tags.
     last: Before,
+    roster: Roster,
     /// Slots written to since the last sync, in order.
     dirty: Vec<u32>,
     kept: Vec<Kept>,
@@ -210,7 +192,7 @@ impl<D: Disk> Log<D> {
     }
 
     fn append_now(&mut self, batch: &Batch) -> Result<(), LogError> {
-        let size = layout::size_of(batch);
+        let size = layout::size_of(batch, &self.roster);
         if self.segments.back().is_none_or(|last| last.used + size > last.size) {
             self.roll(size)?;
         }
@@ -225,7 +207,8 @@ impl<D: Disk> Log<D> {
             start,
             before: self.last,
         };
-        self.last = layout::encode(batch, place, self.staging.begin(size))?;
+        self.last = layout::encode(batch, place, &self.roster, self.staging.begin(size))?;
+        self.roster = Roster::of(batch.records().map(|(_, tag, _)| tag));
         assert!(last.used + size <= last.size, "a batch never crosses its segment's end");
         self.disk.write_at(self.name.of(last.slot), last.used, self.staging.write())?;
         self.staging.end();
@@ -375,6 +358,7 @@ impl<D: Disk + Clone> Clone for Log<D> {
             segments: self.segments.clone(),
             dirty: self.dirty.clone(),
             kept: self.kept.clone(),
+            roster: self.roster.clone(),
             flaw: self.flaw.clone(),
             name: Name::default(),
             staging: Staging::default(),

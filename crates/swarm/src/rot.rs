@@ -13,7 +13,7 @@ use sim::disk::{Crash, Fault};
 use sim::{SimDisk, What};
 use std::collections::BTreeSet;
 use stdx::{NodeId, Prng};
-use storage::{GroupMask, Log, LogConfig};
+use storage::{Groups, Log, LogConfig};
 
 /// So many bits are tried: most of a log's files is zeros, or released.
 const TRIES: usize = 24;
@@ -63,7 +63,7 @@ pub(crate) fn unrepaired(core: &Node, catalog: &Catalog) -> Option<NodeId> {
 }
 
 /// A flip that a start would take for damage to keyspaces only, whatever of the disk is not synced; and to which.
-fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, GroupMask)> {
+fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Groups)> {
     let mut trial = disk.clone();
     trial.crash_as(prng, Crash::LoseAll);
     trial.forget_faults();
@@ -72,7 +72,7 @@ fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Gr
     let (_, before) = Log::open(trial.clone(), config).ok()?;
     trial.inject(fault.clone());
     let (_, after) = Log::open(trial, config).ok()?;
-    let groups = after.damage.iter().find(|it| !before.damage.contains(it))?.groups;
+    let groups = after.damage.into_iter().find(|it| !before.damage.contains(it))?.groups;
     (!groups.covers(CATALOG_GROUP) && !groups.covers(NODE_RECORDS)).then_some((fault, groups))
 }
 
@@ -89,7 +89,7 @@ impl Run<'_> {
         let Some((fault, groups)) = found else { return };
         self.world.record(Some(node), || What::Note("has a bit flipped in its log".into()));
         self.world.damage(node).expect("it is down").inject(fault);
-        self.watch.excuse(node, groups);
+        self.watch.excuse(node, &groups);
         self.rot.victim = Some(node);
         self.rot.victims.insert(node);
         self.counters.add("logs damaged", 1);

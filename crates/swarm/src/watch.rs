@@ -147,7 +147,7 @@ impl Watch {
     }
 
     /// Records of these groups are damaged in the log of a node.
-    pub(crate) fn excuse(&mut self, node: NodeId, groups: storage::GroupMask) {
+    pub(crate) fn excuse(&mut self, node: NodeId, groups: &storage::Groups) {
         let touched =
             self.places.iter().filter(|((group, _), at)| **at == node && groups.covers(*group));
         self.excused.extend(touched.map(|(replica, _)| *replica));

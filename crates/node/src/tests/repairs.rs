@@ -164,7 +164,21 @@ fn so_does_one_of_which_only_the_damage_tells() {
     }
 }
 
-/// Every 62nd group has the same tag in the log.
+/// On the real binary, damage to a keyspace of 1,024 partitions on two nodes has cost `default` its majority.
+#[test]
+fn damage_costs_no_group_that_shares_its_bit() {
+    let mut trio = Trio::with_x("raft N=3", "1,2,3");
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE p PARTITIONS 130"]), "+OK");
+    for line in ["SET p:k putrid", "SET x:k mouldy", "SET a 1", "SET a 2"] {
+        trio.turns(3_000);
+        assert_eq!(trio.run(0, 1, &[line]), "+OK");
+    }
+    trio.restart_third(Planted::NONE, |disk, _| flip(flip(disk, b"putrid"), b"mouldy"));
+    let p = trio.nodes[0].0.core().catalog().get("p").unwrap().partition_of(b"p:k").group;
+    assert_eq!(trio.lost(), [X, p]);
+}
+
+/// Every 62nd group has the same bit in the mask of a batch.
 #[test]
 fn a_partition_that_is_declared_afterwards_is_not_damaged() {
     let mut trio = Trio::with_rot();

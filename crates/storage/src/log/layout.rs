@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | 0 | 8 | magic `ATOLLWAL` |
 //! | 8 | 2 | format version: 1, or 2 if the content is masked |
-//! | 10 | 2 | zero |
+//! | 10 | 2 | roster of the batch before this one: 0 unknown, 1 its tags are below 64, else so many words |
 //! | 12 | 4 | CRC-32C of the header, this field taken as zero |
 //! | 16 | 4 | CRC-32C of segment sequence, offset and content |
 //! | 20 | 4 | record count |
@@ -19,7 +19,9 @@
 //! | 80 | 8 | groups: a mask of group tags modulo 64 |
 //! | 88 | 8 | position of the first record of the batch before this one |
 //! | 96 | 8 | its groups; in version 2 the mask, and its groups may be any |
-//! | 104 | | content: per record its group (8), length (4) and bytes; zeros up to the next sector |
+//! | 104 | | content: per record its group (8), length (4) and bytes |
+//! | a multiple of 8 | 8 each | the words of the roster: tags, then their CRC-32C continued from that of the header |
+//! | | | zeros up to the next sector |
 //!
 //! All little-endian. The slot is checked against the file's name, so that a write that went to the wrong
 //! file is never taken for one that belongs there; the slot before names the file when all of it is lost; the batch
@@ -30,7 +32,8 @@
 //! the first eight bytes of all its sectors are XORed with a mask under which none does.
 //! Checksums are of what is on disk.
 
-use super::{GroupMask, LogError};
+use super::LogError;
+use super::roster::{GroupMask, Roster};
 use crate::{crc32c, crc32c_append};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -41,10 +44,11 @@ use wire::Batch;
 /// own sectors are larger is trusted to keep the rest of one (ARCHITECTURE.md).
 pub(crate) const SECTOR: u64 = 512;
 pub(crate) const HEADER: usize = 104;
-const MAGIC: [u8; 8] = *b"ATOLLWAL";
+pub(crate) const MAGIC: [u8; 8] = *b"ATOLLWAL";
 const PLAIN: u16 = 1;
 const MASKED: u16 = 2;
 const RECORD_HEAD: usize = 12;
+const WORD: usize = 8;
 
 /// What stands before each batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +65,8 @@ pub(crate) struct Header {
     pub(crate) start: Position,
     pub(crate) groups: GroupMask,
     pub(crate) before: Before,
+    /// As [`Roster::code`].
+    roster: u16,
     /// 0 if the content is plain.
     mask: u64,
 }
@@ -89,9 +95,31 @@ impl Header {
         Position(self.first.0 + u64::from(self.count))
     }
 
-    /// Bytes from this batch to the next.
+    /// Bytes of header and content, in whole sectors.
     pub(crate) fn span(&self) -> u64 {
         padded(HEADER as u64 + self.content_len)
+    }
+
+    /// The same with the roster.
+    pub(crate) fn extent(&self) -> u64 {
+        extent(self.content_len, self.roster)
+    }
+
+    /// The roster in the batch that `bytes` begin with, and how many bytes the batch takes. One that does not verify
+    /// takes none: it was torn, or a release that knows no rosters has put the next batch there.
+    pub(crate) fn roster(&self, bytes: &[u8]) -> (Roster, u64) {
+        let listed = || {
+            let at = usize::try_from(self.content_len).ok()?.next_multiple_of(WORD) + HEADER;
+            let words = bytes.get(at..)?.get(..usize::from(self.roster) * WORD)?;
+            let (tags, crc) = words.split_at(words.len().checked_sub(WORD)?);
+            let verifies = u64_at(crc, 0) == u64::from(crc32c_append(u32_at(bytes, 12), tags));
+            let fits = self.extent() <= bytes.len() as u64;
+            (verifies && fits).then(|| tags.chunks(WORD).map(|tag| u64_at(tag, 0)).collect())
+        };
+        if self.roster == Roster::Low.code() {
+            return (Roster::Low, self.span());
+        }
+        listed().map_or((Roster::Unknown, self.span()), |tags| (Roster::Tags(tags), self.extent()))
     }
 
     /// Appends the header with its checksum.
@@ -101,7 +129,8 @@ impl Header {
         let (version, last) =
             if self.mask == 0 { (PLAIN, self.before.groups.0) } else { (MASKED, self.mask) };
         out.extend_from_slice(&version.to_le_bytes());
-        out.extend_from_slice(&[0; 6]);
+        out.extend_from_slice(&self.roster.to_le_bytes());
+        out.extend_from_slice(&[0; 4]);
         out.extend_from_slice(&self.content_crc.to_le_bytes());
         out.extend_from_slice(&self.count.to_le_bytes());
         out.extend_from_slice(&self.segment.to_le_bytes());
@@ -162,6 +191,7 @@ impl Header {
                 first: Position(u64_at(bytes, 88)),
                 groups: GroupMask(u64_at(bytes, 96)),
             },
+            roster: u16::from_le_bytes([bytes[10], bytes[11]]),
             mask: 0,
         }
     }
@@ -235,13 +265,24 @@ pub(crate) fn padded(bytes: u64) -> u64 {
     bytes.next_multiple_of(SECTOR)
 }
 
-/// How many bytes `batch` takes on disk.
-pub(crate) fn size_of(batch: &Batch) -> u64 {
-    padded((HEADER + batch.len() * RECORD_HEAD + batch.bytes_len()) as u64)
+/// How many bytes a batch takes with such a content and a roster of this code.
+fn extent(content_len: u64, roster: u16) -> u64 {
+    let words = if roster > Roster::Low.code() { u64::from(roster) } else { 0 };
+    padded(HEADER as u64 + content_len + words * WORD as u64)
+}
+
+/// How many bytes `batch` takes on disk, after one with this roster.
+pub(crate) fn size_of(batch: &Batch, roster: &Roster) -> u64 {
+    extent((batch.len() * RECORD_HEAD + batch.bytes_len()) as u64, roster.code())
 }
 
 /// Appends `batch` to `out` as it stands on disk, padding included; answers what the next header says of it.
-pub(crate) fn encode(batch: &Batch, place: Place, out: &mut Vec<u8>) -> Result<Before, LogError> {
+pub(crate) fn encode(
+    batch: &Batch,
+    place: Place,
+    roster: &Roster,
+    out: &mut Vec<u8>,
+) -> Result<Before, LogError> {
     let start = out.len();
     out.resize(start + HEADER, 0);
     let mut groups = GroupMask::NONE;
@@ -272,13 +313,20 @@ pub(crate) fn encode(batch: &Batch, place: Place, out: &mut Vec<u8>) -> Result<B
         start: place.start,
         groups,
         before: place.before,
+        roster: roster.code(),
         mask,
     };
     let mut head = Vec::with_capacity(HEADER);
     header.encode(&mut head);
     out[start..start + HEADER].copy_from_slice(&head);
+    if let Roster::Tags(tags) = roster {
+        let at = start + (out.len() - start).next_multiple_of(WORD);
+        out.resize(at, 0);
+        out.extend(tags.iter().flat_map(|tag| tag.to_le_bytes()));
+        out.extend(u64::from(crc32c_append(u32_at(&head, 12), &out[at..])).to_le_bytes());
+    }
     out.resize(start + (out.len() - start).next_multiple_of(SECTOR as usize), 0);
-    assert_eq!((out.len() - start) as u64, size_of(batch), "the size was told before");
+    assert_eq!((out.len() - start) as u64, size_of(batch, roster), "the size was told before");
     Ok(Before { first: batch.first(), groups })
 }
 

@@ -2,10 +2,11 @@
 //! a torn tail: it is cut, and whatever past it could be read as valid is erased before anything is
 //! appended. Damage before it is corruption: told with file, offset and groups, and left as it is.
 
-use super::layout::{Before, HEADER, Header, SECTOR};
+use super::layout::{Before, HEADER, Header, Records, SECTOR};
+use super::roster::{GroupMask, Roster};
 use super::scan::{self, File, Found};
 use super::slots::{self, Segment, Slots};
-use super::{Damage, GroupMask, Kept, Log, LogConfig, LogError, Recovery, Torn};
+use super::{Damage, Groups, Kept, Log, LogConfig, LogError, Recovery, Torn};
 use crate::Disk;
 use std::collections::VecDeque;
 use stdx::{Mutant, Position};
@@ -128,18 +129,26 @@ impl<'a> Walk<'a> {
         if header.first > self.next {
             self.report_gap(item);
         }
+        self.narrow(item);
         if !item.found.whole {
-            let span = header.span().min(item.file_len - header.offset);
             let (groups, to) = (header.groups, header.end());
-            self.report(item.slot, header.offset, span, groups, header.first, to);
+            self.report(item.slot, header.offset, item.found.len, groups, header.first, to);
         }
         self.take(item);
         true
     }
 
+    /// If the newest damage is the batch before `item` and no more, its roster says whose it is.
+    fn narrow(&mut self, item: &Item) {
+        let before = item.header().before.first.max(self.start)..item.header().first;
+        if let Some(damage) = self.damage.last_mut().filter(|it| it.positions == before) {
+            damage.groups.roster = item.found.roster.clone();
+        }
+    }
+
     fn take(&mut self, item: &Item) {
         let header = item.header();
-        let offset = header.offset + header.span().min(item.file_len - header.offset);
+        let offset = header.offset + item.found.len;
         if self.tail.is_none_or(|tail| tail.segment != header.segment) {
             self.segments.push_back(Segment {
                 sequence: header.segment,
@@ -161,7 +170,7 @@ impl<'a> Walk<'a> {
         if item.found.whole {
             self.claimed = [self.claimed[1], header.start];
             if header.end() > self.start {
-                let (first, offset, span) = (header.first, header.offset, header.span());
+                let (first, offset, span) = (header.first, header.offset, item.found.len);
                 self.kept.push(Kept { first, slot, offset, span });
             }
         }
@@ -191,12 +200,13 @@ impl<'a> Walk<'a> {
         slot: u32,
         offset: u64,
         len: u64,
-        groups: GroupMask,
+        mask: GroupMask,
         from: Position,
         to: Position,
     ) {
         if to > self.start {
             let positions = from.max(self.start)..to;
+            let groups = Groups { mask, roster: Roster::Unknown };
             self.damage.push(Damage { file: slots::name(slot), offset, len, groups, positions });
         }
     }
@@ -254,6 +264,18 @@ impl<'a> Walk<'a> {
         Ok(disk.sync_folder()?)
     }
 
+    /// The roster of the last batch, for the next one to carry.
+    fn roster<D: Disk>(&self, disk: &mut D) -> Result<Roster, LogError> {
+        let Some(last) = self.kept.last().filter(|it| it.first == self.last.first) else {
+            return Ok(Roster::Unknown);
+        };
+        let mut bytes = vec![0; usize::try_from(last.span).expect("it was scanned whole")];
+        disk.read_at(&slots::name(last.slot), last.offset, &mut bytes)?;
+        Ok(scan::batch_of(&bytes).map_or(Roster::Unknown, |(_, content)| {
+            Roster::of(Records::new(&content).flatten().map(|(tag, _)| tag))
+        }))
+    }
+
     fn finish<D: Disk>(
         mut self,
         mut disk: D,
@@ -263,6 +285,7 @@ impl<'a> Walk<'a> {
         while self.segments.len() > 1 && self.segments[0].end <= self.claimed[0] {
             self.segments.pop_front();
         }
+        let roster = self.roster(&mut disk)?;
         let mut slots = Slots::new(config);
         for file in self.files {
             slots.found(file.slot);
@@ -291,6 +314,7 @@ impl<'a> Walk<'a> {
             start: self.start,
             claimed: self.claimed,
             last: self.last,
+            roster,
             dirty: Vec::new(),
             kept: self.kept,
             staging: super::Staging::default(),

@@ -1,6 +1,7 @@
 //! Every batch header that verifies, file by file, before anyone decides what it means.
 
 use super::layout::{HEADER, Header, Parsed, SECTOR};
+use super::roster::Roster;
 use super::{LogError, slots};
 use crate::{Disk, DiskError};
 use std::borrow::Cow;
@@ -14,6 +15,10 @@ pub(super) struct Found {
     pub(super) header: Header,
     /// Whether its content verifies, too.
     pub(super) whole: bool,
+    /// Of the batch before it.
+    pub(super) roster: Roster,
+    /// How many bytes of its file it takes.
+    pub(super) len: u64,
 }
 
 /// A segment file with the batches of the newest segment in it, in order of offset.
@@ -99,11 +104,13 @@ fn scan<D: Disk>(window: &mut Window<'_, D>, slot: u32) -> Result<Vec<Found>, Lo
                 continue;
             }
         };
-        let fits = header.span() <= window.len - offset;
-        let whole = fits && header.content(window.get(offset, header.span())?).is_some();
+        let bytes = window.get(offset, header.extent())?;
+        let (roster, len) = header.roster(bytes);
+        let whole = len <= bytes.len() as u64 && header.content(bytes).is_some();
+        let len = len.min(bytes.len() as u64);
         // A batch that is not whole may be an old one with newer ones written over its content.
-        offset += if whole { header.span() } else { SECTOR };
-        found.push(Found { header, whole });
+        offset += if whole { len } else { SECTOR };
+        found.push(Found { header, whole, roster, len });
     }
     Ok(found)
 }

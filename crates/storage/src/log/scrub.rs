@@ -93,9 +93,10 @@ impl Pass {
             if (header.segment, header.slot, header.offset, header.first) != place {
                 return Err("a batch stands in the place of another".into());
             }
-            let batch = window.get(self.offset, header.span()).map_err(|e| e.reason)?;
+            let batch = window.get(self.offset, header.extent()).map_err(|e| e.reason)?;
             header.content(batch).ok_or("the content of a batch does not verify")?;
-            (self.next, self.offset) = (header.end(), self.offset + header.span());
+            let (_, len) = header.roster(batch);
+            (self.next, self.offset) = (header.end(), self.offset + len);
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 mod crashes;
 mod damage;
 mod on_disk;
+mod rosters;
 mod scrub;
 mod support;
 mod tables;

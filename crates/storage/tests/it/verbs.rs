@@ -25,13 +25,29 @@ fn the_bytes_of_a_batch_are_pinned() {
     second.push(66, |_| {});
     log.append(&second).unwrap();
     log.sync().unwrap();
+    let mut third = Batch::new(Position(3));
+    third.push(1, |_| {});
+    log.append(&third).unwrap();
     let content = log.disk().content("wal-000001").unwrap();
     let mut lines = String::new();
-    for row in content[..1024].chunks(16).enumerate().filter(|(_, row)| *row != [0; 16]) {
+    for row in content[..1536].chunks(16).enumerate().filter(|(_, row)| *row != [0; 16]) {
         let hex: Vec<String> = row.1.iter().map(|byte| format!("{byte:02x}")).collect();
         lines.push_str(&format!("{:04x}  {}\n", row.0 * 16, hex.join(" ")));
     }
     assert_eq!(lines, include_str!("../testdata/batch.hex"), "\n{lines}");
+}
+
+#[test]
+fn those_of_the_first_release_are_read() {
+    let mut disk = SimDisk::new();
+    disk.write_at("wal-000001", 0, &[0; 4096]).unwrap();
+    for line in include_str!("../testdata/batch-0.1.hex").lines() {
+        let mut numbers = line.split_whitespace().map(|hex| u64::from_str_radix(hex, 16).unwrap());
+        let offset = numbers.next().unwrap();
+        disk.write_at("wal-000001", offset, &numbers.map(|n| n as u8).collect::<Vec<_>>()).unwrap();
+    }
+    let (.., records) = open(disk, config(4096)).unwrap();
+    assert_eq!(records, [(Position(1), 7, b"term 1".to_vec()), (Position(2), 66, Vec::new())]);
 }
 
 #[test]

@@ -1,0 +1,76 @@
+//! Damage is laid to the groups that it has touched.
+
+use crate::support::{config, open};
+use sim::disk::{Fault, SimDisk};
+use storage::{Disk, Scrubbed};
+use wire::Batch;
+
+const FILE: &str = "wal-000001";
+const SEGMENT: u64 = 8192;
+/// So long a record fills a sector with its header: a roster takes the next.
+const FULL: usize = 396;
+
+/// Starts the log, and adds a batch for each list of tags, with records of `len` bytes.
+fn append(disk: SimDisk, batches: &[&[u64]], len: usize) -> SimDisk {
+    let (mut log, ..) = open(disk, config(SEGMENT)).unwrap();
+    for tags in batches {
+        let mut batch = Batch::new(log.next());
+        for tag in *tags {
+            batch.push(*tag, |out| out.extend(vec![7; len]));
+        }
+        log.append(&batch).and_then(|()| log.sync()).unwrap();
+    }
+    log.into_disk()
+}
+
+/// For each damage that flips in these bytes make, the tags below 200 that it covers.
+fn blamed(disk: &SimDisk, flips: &[u64]) -> Vec<Vec<u64>> {
+    let mut disk = disk.clone();
+    flips.iter().for_each(|byte| disk.inject(Fault::BitFlip { file: FILE.into(), bit: byte * 8 }));
+    let (_, recovery, _) = open(disk, config(SEGMENT)).unwrap();
+    let tags = |it: &storage::Damage| (0..200).filter(|tag| it.groups.covers(*tag)).collect();
+    recovery.damage.iter().map(tags).collect()
+}
+
+#[test]
+fn whichever_byte_of_a_batch_is_wrong_the_next_names_its_groups() {
+    let batches: [&[u64]; 5] = [&[1, 2], &[3, 130], &[65, 66], &[4, 5], &[6, 7]];
+    let in_one_life = append(SimDisk::new(), &batches, 8);
+    let in_five = batches.iter().fold(SimDisk::new(), |disk, tags| append(disk, &[tags], 8));
+    for disk in [in_one_life, in_five] {
+        for (sector, tags) in (0..4).zip(batches) {
+            (0..144).for_each(|byte| assert_eq!(blamed(&disk, &[sector * 512 + byte]), [tags]));
+        }
+        assert_eq!(blamed(&disk, &[512 + 120, 1024 + 120]), batches[1..3], "contents in a row");
+        assert_eq!(blamed(&disk, &[512 + 40, 1024 + 40])[0].len(), 200, "headers: nobody knows");
+    }
+}
+
+#[test]
+fn a_damaged_roster_costs_nothing_but_itself() {
+    let disk = append(SimDisk::new(), &[&[75], &[1], &[2]], FULL);
+    assert_eq!(blamed(&disk, &[120]), [[75]]);
+    for byte in 1024..1040 {
+        assert!(blamed(&disk, &[byte]).is_empty());
+        assert_eq!(blamed(&disk, &[120, byte]), [[11, 75, 139]]);
+    }
+}
+
+/// As after a torn write, and as the release before does in any case.
+#[test]
+fn the_next_batch_may_stand_in_the_place_of_a_roster() {
+    let mut disk = append(SimDisk::new(), &[&[75], &[76]], FULL);
+    disk.write_at(FILE, 1024, &[0; 512]).unwrap();
+    let disk = append(disk, &[&[1], &[2]], FULL);
+    assert_eq!(blamed(&disk, &[1024 + 120]), [[1]]);
+    let (mut log, recovery, records) = open(disk, config(SEGMENT)).unwrap();
+    assert_eq!((records.len(), recovery.damage.len()), (4, 0));
+    assert_eq!(log.scrub(SEGMENT), Scrubbed::Sound(5 * 512));
+}
+
+#[test]
+fn no_tag_makes_a_sector_begin_as_a_header() {
+    let disk = append(SimDisk::new(), &[&[u64::from_le_bytes(*b"ATOLLWAL")], &[1]], FULL);
+    let bytes = disk.content(FILE).unwrap();
+    assert_eq!(bytes.chunks(512).filter(|it| it.starts_with(b"ATOLLWAL")).count(), 2);
+}
