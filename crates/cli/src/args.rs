@@ -51,6 +51,8 @@ pub(crate) enum Command {
     Backup(crate::backup::Backup),
     /// Fill a new keyspace from a backup, as of any log position in it
     Restore(crate::restore::Restore),
+    /// Make a backup from the folders of stopped nodes, when a majority is lost for good
+    Salvage(crate::salvage::Salvage),
     /// Judge a recorded history: which consistency levels hold, and what breaks the others
     ///
     /// Exits with 0 if what was asked for holds (without --model: every level that speaks of the history), 1 on a

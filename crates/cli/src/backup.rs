@@ -9,7 +9,7 @@ pub(crate) mod read;
 mod tests;
 
 use crate::client::{Client, Fields};
-use crate::whole::{named, sync_folder};
+use crate::whole::{named, sync_folder, write_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
 use manifest::{File, Manifest};
@@ -194,7 +194,12 @@ impl Source<'_> {
 }
 
 fn folders<'a>(names: &'a [String], dir: &Path) -> impl Iterator<Item = (&'a String, PathBuf)> {
-    names.iter().enumerate().map(move |(nth, name)| (name, dir.join(format!("{nth:04}"))))
+    names.iter().enumerate().map(move |(nth, name)| (name, folder_of(dir, nth)))
+}
+
+/// Where the `nth` of several partitions goes.
+pub(crate) fn folder_of(dir: &Path, nth: usize) -> PathBuf {
+    dir.join(format!("{nth:04}"))
 }
 
 /// Takes each partition, and then adds its log up to a moment that is common to all. One whose log does not reach
@@ -245,23 +250,16 @@ fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failu
     if dir.exists() && std::fs::read_dir(dir).map_err(failed)?.next().is_some() {
         return Err(format!("{}: holds something that is no backup", dir.display()));
     }
-    let parent = dir.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    std::fs::create_dir_all(parent).map_err(failed)?;
-    let mut builder = tempfile::Builder::new();
-    #[cfg(unix)]
-    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o777));
-    let partial = builder.prefix(".atoll-backup-").tempdir_in(parent).map_err(failed)?;
-    let said = begin(source.client, keyspace)?;
-    let file = full(source.client, &said, partial.path())?;
-    let mut manifest =
-        Manifest::new(said.text("cluster")?, said.text("keyspace")?, said.text("contract")?);
-    manifest.files.push(file.clone());
-    source.is_as_before(dir)?;
-    manifest.write(partial.path())?;
-    sync_folder(partial.path())?;
-    std::fs::rename(partial.path(), dir).map_err(failed)?;
-    let _ = partial.keep(); // It has another name now.
-    sync_folder(parent)?;
+    let file = write_folder(dir, |partial| {
+        let said = begin(source.client, keyspace)?;
+        let file = full(source.client, &said, partial)?;
+        let mut manifest =
+            Manifest::new(said.text("cluster")?, said.text("keyspace")?, said.text("contract")?);
+        manifest.files.push(file.clone());
+        source.is_as_before(dir)?;
+        manifest.write(partial)?;
+        Ok(file)
+    })?;
     out::line(format_args!(
         "{}: keyspace {keyspace} at position {}: {} keys, {} bytes",
         dir.display(),
@@ -408,7 +406,7 @@ fn added(source: &mut Source<'_>, manifest: &Manifest, dir: &Path) -> Result<(),
 
 /// A position, as a node says it.
 #[derive(Clone, Debug, Default)]
-struct Place {
+pub(crate) struct Place {
     after: u64,
     index: u64,
     term: u64,
@@ -418,6 +416,12 @@ struct Place {
 }
 
 impl Place {
+    /// No log goes on from there: it need not have been committed.
+    pub(crate) fn salvaged(state: &node::Replay) -> Place {
+        let (index, term, time, keys) = (state.index(), state.term(), state.time().0, state.keys());
+        Place { after: 0, index, term, tail: "0".into(), time, keys }
+    }
+
     fn of(said: &Fields) -> Result<Place, Failure> {
         Ok(Place {
             index: said.number("index")?,
@@ -428,7 +432,7 @@ impl Place {
         })
     }
 
-    fn file(self, name: String, kind: Kind, written: Written) -> File {
+    pub(crate) fn file(self, name: String, kind: Kind, written: Written) -> File {
         let Place { after, index, term, tail, time, keys } = self;
         let Written { bytes, chunks, sum } = written;
         let checksum = format!("{sum:016x}");
@@ -437,7 +441,7 @@ impl Place {
 }
 
 /// A file that is there whole, and on the disk, or not at all. `put` answers how many bytes there are by now.
-fn write(
+pub(crate) fn write(
     dir: &Path,
     name: &str,
     kind: Kind,

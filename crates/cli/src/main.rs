@@ -11,6 +11,7 @@
 //! | `top` | `atoll top`: what is asked most |
 //! | `membership` | `atoll node`: the nodes of a cluster |
 //! | `backup`, `restore` | `atoll backup`, `atoll restore`: a keyspace into a folder, and back |
+//! | `salvage` | `atoll salvage`: a backup from the folders of stopped nodes |
 //! | `bench` | `atoll bench`: load on a server, latencies, or a history of it |
 //! | `check` | `atoll check`: the verdict on a recorded history |
 //! | `sim` | `atoll sim`: campaigns of simulated clusters |
@@ -40,6 +41,7 @@ mod memory;
 mod nodes;
 mod out;
 mod restore;
+mod salvage;
 mod seed;
 mod serve;
 mod sim;
@@ -76,6 +78,7 @@ fn run(args: Args) -> Result<ExitCode, Failure> {
         Command::Top(args) => top::run(&args).map(done),
         Command::Backup(args) => backup::run(&args).map(done),
         Command::Restore(args) => restore::run(&args).map(done),
+        Command::Salvage(args) => salvage::run(&args).map(done),
         Command::Bench(args) => bench::run(&args).map(done),
         Command::Check(args) => Ok(check::run(&args)),
         Command::Certificates(args) => certificates::run(&args).map(done),

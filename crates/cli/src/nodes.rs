@@ -20,7 +20,7 @@ pub(crate) const SNAPSHOT_BYTES: u64 = 128 << 20;
 /// A quarter or less of what a usual disk writes in order, so that commits have the rest.
 pub(crate) const TRANSFER_RATE: u64 = 64 << 20;
 /// Small enough that a chunk between two AppendEntries does not delay a heartbeat.
-const CHUNK_BYTES: usize = 256 << 10;
+pub(crate) const CHUNK_BYTES: usize = 256 << 10;
 
 /// A node's core with the usual settings.
 pub(crate) fn config(cluster: &str, node: NodeId, members: Vec<node::Member>) -> node::Config {

@@ -13,10 +13,7 @@ const SEGMENTS_AHEAD: usize = 6;
 
 pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let file = &args.config;
-    let text = std::fs::read_to_string(file)
-        .map_err(|e| format!("cannot read the configuration {}: {e}", file.display()))?;
-    let config = Config::parse(&file.display().to_string(), &text, begin);
-    let config = config.map_err(|e| e.to_string())?;
+    let config = configuration(file, begin)?;
     let level = config.log_level.unwrap_or(Level::Info);
     logging::start(args.log, level, config.log_format.unwrap_or(Format::Text));
     if let Some(advice) = config.seed.is_none().then(|| nodes::advice(config.join.len())).flatten()
@@ -72,7 +69,14 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn options(file: Config) -> NodeOptions {
+/// What a node's file says.
+pub(crate) fn configuration(file: &std::path::Path, begin: Begin<'_>) -> Result<Config, Failure> {
+    let text = std::fs::read_to_string(file)
+        .map_err(|e| format!("cannot read the configuration {}: {e}", file.display()))?;
+    Config::parse(&file.display().to_string(), &text, begin).map_err(|e| e.to_string())
+}
+
+pub(crate) fn options(file: Config) -> NodeOptions {
     let member = |m: config::Member| {
         let address = node::Address { peer: m.peer, client: m.client };
         node::Member { node: m.node, address }

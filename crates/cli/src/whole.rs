@@ -4,6 +4,9 @@ use crate::Failure;
 use std::io::Write;
 use std::path::Path;
 
+/// Begins the name of a folder that is not whole yet.
+pub(crate) const PARTIAL: &str = ".atoll-backup-";
+
 /// Writes `bytes` to `path`, whose folder is made if need be. What is there already is replaced at once and as a
 /// whole; the file may be read by whom the umask says, as any file that a program writes. What is no file
 /// (/dev/stdout) is written to.
@@ -15,6 +18,26 @@ pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     std::fs::create_dir_all(dir).map_err(failed)?;
     named(dir).and_then(|file| persist(file, path, bytes)).map_err(failed)
+}
+
+/// The same for the folder of a backup, which `fill` makes under another name.
+pub(crate) fn write_folder<T>(
+    dir: &Path,
+    fill: impl FnOnce(&Path) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
+    let parent = dir.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    std::fs::create_dir_all(parent).map_err(failed)?;
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o777));
+    let partial = builder.prefix(PARTIAL).tempdir_in(parent).map_err(failed)?;
+    let filled = fill(partial.path())?;
+    sync_folder(partial.path())?;
+    std::fs::rename(partial.path(), dir).map_err(failed)?;
+    let _ = partial.keep(); // It has another name now.
+    sync_folder(parent)?;
+    Ok(filled)
 }
 
 /// The same for a secret: nobody but the owner may read it.

@@ -336,7 +336,7 @@ impl Node {
 }
 
 /// What an entry brings the state machine: nothing, where consensus keeps something for itself.
-fn command(entry: &Entry) -> Option<&Bytes> {
+pub(crate) fn command(entry: &Entry) -> Option<&Bytes> {
     if let Kind::Command(payload) = &entry.kind { Some(payload) } else { None }
 }
 

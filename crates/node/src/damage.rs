@@ -82,7 +82,9 @@ impl Node {
                 self.sweep.dissolve(*group);
             }
         }
-        self.note_losses(now, out);
+        if !self.config.planted.is(Mutant::GiveUpUnwritten) {
+            self.note_losses(now, out);
+        }
         for (id, asker) in askers {
             self.answer_read(now, id, asker, Outcome::NotLeader(None), out);
         }

@@ -41,6 +41,7 @@
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |
+//! | `salvage` | [`Salvage`]: states from the logs of stopped nodes, without a majority |
 //! | `proposal`, `session` | what is replicated; exactly once |
 //! | `catalog`, `contract` | which keyspaces there are and what they promise |
 //! | `quorum` | keyspaces over quorums: replicas without a leader |
@@ -99,6 +100,7 @@ mod replay;
 mod reshard;
 mod resize;
 mod restore;
+mod salvage;
 mod seal;
 mod session;
 mod snapshot;
@@ -138,6 +140,7 @@ pub use recover::Start;
 pub use replay::{Replay, ReplayError, keys_in};
 pub use resize::Sizes;
 pub use restore::{Load, Loading};
+pub use salvage::{Loss, Salvage, Salvaged};
 pub use state::Node;
 pub use user::{KeyPattern, Rights, User};
 

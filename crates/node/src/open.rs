@@ -100,6 +100,14 @@ impl fmt::Display for OpenError {
 
 impl std::error::Error for OpenError {}
 
+impl OpenError {
+    pub(crate) fn of_another_cluster(name: &str) -> OpenError {
+        OpenError::Foreign(format!(
+            "the folder belongs to another cluster than `{name}`, or to one founded with another contract of `default`"
+        ))
+    }
+}
+
 fn validate(config: &Config) -> Result<(), OpenError> {
     let node = config.node;
     let fail = |text: String| Err(OpenError::Config(text));
@@ -237,7 +245,7 @@ fn findings(core: &Node, torn: Option<&Torn>) -> Result<Vec<Event>, OpenError> {
 }
 
 /// Shows all that the log holds, in order, until the first error.
-fn read<D: Disk>(
+pub(crate) fn read<D: Disk>(
     log: &mut Log<D>,
     mut each: impl FnMut((Position, Record)) -> Result<(), OpenError>,
 ) -> Result<(), OpenError> {
@@ -347,11 +355,7 @@ fn next_base(
         )));
     }
     if identity.cluster != cluster {
-        return Err(OpenError::Foreign(format!(
-            "the folder belongs to another cluster than `{}`, or to one founded with another contract of \
-             `default`",
-            config.cluster
-        )));
+        return Err(OpenError::of_another_cluster(&config.cluster));
     }
     let life = match config.level {
         _ if config.planted.is(Mutant::SameLife) => identity.life,

@@ -100,7 +100,9 @@ impl Node {
         let since = |group| self.lost_since.get(&group).copied().unwrap_or(now.mono);
         self.lost_since = lost.map(|it| (it.group, since(it.group))).collect();
         for (group, since) in self.lost_since.clone() {
-            if now.mono >= since + self.config.election.1 * 2 {
+            if now.mono >= since + self.config.election.1 * 2
+                || self.config.planted.is(Mutant::CloseLostAtOnce)
+            {
                 self.count_as_closed(now, group, out);
             }
         }

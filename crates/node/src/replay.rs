@@ -15,11 +15,19 @@ pub fn keys_in(chunk: &[u8]) -> Result<u64, WireError> {
     data::entries(chunk)?.try_fold(0, |count, part| Ok(count + u64::from(!part?.goes_on)))
 }
 
+/// In memory, and refusing what such a table would.
+pub(crate) fn empty_db(table: TableKind) -> Db {
+    match table {
+        TableKind::Memory => Db::default(),
+        TableKind::Disk => Db::as_if_on_disk(),
+    }
+}
+
 /// A state that grows entry by entry.
 #[derive(Clone, Debug)]
 pub struct Replay {
-    machine: Machine,
-    term: u64,
+    pub(crate) machine: Machine,
+    pub(crate) term: u64,
 }
 
 /// Why the pieces do not make a state.
@@ -29,6 +37,8 @@ pub enum ReplayError {
     Unreadable(WireError),
     /// The first piece is not of a keyspace.
     NotAKeyspace,
+    /// The keyspace was being restored.
+    Partial,
     /// An entry that does not follow the one before.
     Gap {
         /// Where the state is.
@@ -49,6 +59,7 @@ impl fmt::Display for ReplayError {
         match self {
             ReplayError::Unreadable(error) => write!(f, "unreadable: {error}"),
             ReplayError::NotAKeyspace => f.write_str("not the state of a keyspace"),
+            ReplayError::Partial => f.write_str("it was being restored: take that backup"),
             ReplayError::Gap { at, found } => {
                 write!(f, "entry {found} does not follow entry {at}")
             }
@@ -61,11 +72,7 @@ impl std::error::Error for ReplayError {}
 impl Replay {
     /// From the first piece of a full backup, of a keyspace with such a table.
     pub fn begin(header: &[u8], term: u64, table: TableKind) -> Result<Replay, ReplayError> {
-        let db = match table {
-            TableKind::Memory => Db::default(),
-            TableKind::Disk => Db::as_if_on_disk(),
-        };
-        let machine = Machine::stage(header, db, Planted::NONE)?;
+        let machine = Machine::stage(header, empty_db(table), Planted::NONE)?;
         if machine.keys().is_none() {
             return Err(ReplayError::NotAKeyspace);
         }
@@ -79,24 +86,38 @@ impl Replay {
 
     /// Applies the entries of a piece, none later than `upto`.
     pub fn apply(&mut self, piece: &[u8], upto: u64) -> Result<(), ReplayError> {
-        for Logged { index, term, payload } in logged(piece)? {
-            let at = self.machine.applied();
-            if at >= upto {
+        for entry in logged(piece)? {
+            if self.index() >= upto {
                 break;
             }
-            if index != at + 1 || term < self.term {
-                return Err(ReplayError::Gap { at, found: index });
-            }
-            self.term = term;
-            match payload {
-                None => self.machine.skip(index),
-                Some(payload) => {
-                    let proposal: Proposal = wire::decode_all(&payload)?;
-                    self.machine.apply(index, &proposal);
-                }
+            self.play(entry)?;
+        }
+        Ok(())
+    }
+
+    /// Applies the next entry.
+    pub(crate) fn play(
+        &mut self,
+        Logged { index, term, payload }: Logged,
+    ) -> Result<(), ReplayError> {
+        let at = self.index();
+        if index != at + 1 || term < self.term {
+            return Err(ReplayError::Gap { at, found: index });
+        }
+        self.term = term;
+        match payload {
+            None => self.machine.skip(index),
+            Some(payload) => {
+                let proposal: Proposal = wire::decode_all(&payload)?;
+                self.machine.apply(index, &proposal);
             }
         }
         Ok(())
+    }
+
+    /// The term of the last entry in the state.
+    pub fn term(&self) -> u64 {
+        self.term
     }
 
     /// The last entry in the state.
@@ -114,9 +135,14 @@ impl Replay {
         self.machine.keys().map_or(0, |keys| keys.db.len() as u64)
     }
 
-    /// The same as the replicas' at that entry.
+    /// The same as the replicas' at that entry, if their table is in memory.
     pub fn digest(&self) -> u64 {
         self.machine.digest()
+    }
+
+    /// Whether it sums up to what a replica's state does, wherever that keeps its keys.
+    pub fn is_as(&self, replica: &Machine) -> bool {
+        self.machine.sum() == replica.sum()
     }
 
     /// Each key.
@@ -124,6 +150,12 @@ impl Replay {
         if let Some(keys) = self.machine.keys() {
             keys.db.each(|key, entry| visit(key, entry));
         }
+    }
+
+    /// The state as the pieces of a full backup, of about so many bytes.
+    pub fn full(mut self, max_bytes: usize) -> impl Iterator<Item = Vec<u8>> {
+        let header = core::iter::once(self.machine.freeze());
+        header.chain(core::iter::from_fn(move || self.machine.chunk(max_bytes).ready()))
     }
 
     /// The state in chunks of about so many bytes, for [`crate::Load::Chunk`]: at least one.

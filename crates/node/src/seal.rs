@@ -285,6 +285,11 @@ impl Chunks {
         matches!(self.form, Form::Plain | Form::Over)
     }
 
+    /// Whether they have no seals, so that one may be missing unnoticed.
+    pub(crate) fn are_plain(&self) -> bool {
+        self.form == Form::Plain
+    }
+
     /// The number of the next chunk.
     pub(crate) fn next(&self) -> u64 {
         self.next

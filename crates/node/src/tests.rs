@@ -52,6 +52,7 @@ mod registers;
 mod repairs;
 mod reshard;
 mod rounds;
+mod salvage;
 mod scripts;
 mod seals;
 mod slices;

@@ -1,6 +1,9 @@
 //! The real disk: flat files in one folder, owned by one process.
 
 mod trash;
+mod untouched;
+
+pub use untouched::Untouched;
 
 use rustix::fs::{Advice, fadvise};
 use std::collections::BTreeMap;
@@ -76,14 +79,7 @@ impl FileDisk {
             .truncate(false)
             .open(&path)
             .map_err(io("lock"))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                let pid = std::fs::read_to_string(&path).ok().and_then(|t| t.trim().parse().ok());
-                return Err(FolderError::Locked(folder.to_path_buf(), pid));
-            }
-            Err(TryLockError::Error(e)) => return Err(io("lock")(e)),
-        }
+        lock.try_lock().map_err(|why| refused(folder, why))?;
         lock.set_len(0).map_err(io("lock"))?;
         writeln!(lock, "{}", std::process::id()).map_err(io("lock"))?;
         // The folder's own name must be durable too, or a first power failure takes the node with it.
@@ -151,6 +147,32 @@ impl FileDisk {
     }
 }
 
+/// Why a folder's lock is not to be had.
+fn refused(folder: &Path, why: TryLockError) -> FolderError {
+    match why {
+        TryLockError::WouldBlock => {
+            let owner = std::fs::read_to_string(folder.join(LOCK)).unwrap_or_default();
+            FolderError::Locked(folder.into(), owner.trim().parse().ok())
+        }
+        TryLockError::Error(e) => FolderError::Io(folder.into(), "lock", e),
+    }
+}
+
+fn files_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let data = entry.metadata()?;
+        // Names that are not UTF-8 and folders are not ours.
+        let Ok(name) = entry.file_name().into_string() else { continue };
+        if data.is_file() && name != LOCK {
+            found.push((name, data.len()));
+        }
+    }
+    found.sort();
+    Ok(found)
+}
+
 /// A handle that writes past the page cache; `None` where the file system has none.
 fn open_direct(path: &Path) -> io::Result<Option<File>> {
     let mut options = OpenOptions::new();
@@ -164,21 +186,7 @@ fn open_direct(path: &Path) -> io::Result<Option<File>> {
 
 impl Disk for FileDisk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
-        let read = || -> io::Result<Vec<(String, u64)>> {
-            let mut found = Vec::new();
-            for entry in std::fs::read_dir(&self.folder)? {
-                let entry = entry?;
-                let data = entry.metadata()?;
-                // Names that are not UTF-8 and folders are not ours.
-                let Ok(name) = entry.file_name().into_string() else { continue };
-                if data.is_file() && name != LOCK {
-                    found.push((name, data.len()));
-                }
-            }
-            found.sort();
-            Ok(found)
-        };
-        read().map_err(self.failed("list", ""))
+        files_in(&self.folder).map_err(self.failed("list", ""))
     }
 
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {

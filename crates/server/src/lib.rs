@@ -21,7 +21,7 @@
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
-//! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; `brake`: one that is slow on demand |
+//! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; [`Untouched`]: one that is only read; `brake`: one that is slow on demand |
 //! | `clock` | time, and the first seed |
 //!
 //! Invariants
@@ -62,7 +62,7 @@ mod tables;
 mod tests;
 mod tls;
 
-pub use disk::{FileDisk, FolderError};
+pub use disk::{FileDisk, FolderError, Untouched};
 pub use handle::{Invite, Listeners, NodeHandle, join, start};
 pub use options::{Addresses, NodeOptions, StartError};
 pub use tls::{Secured, TlsError, TlsFiles, TlsOptions, client_config, name_of};

@@ -421,6 +421,18 @@ pub enum Mutant {
     DropUnclosed,
     /// node: the sound replicas of a damaged partition that is dropped give up, though too few are up to make it lost.
     GiveUpInVain,
+    /// node: that a running replica is given up is told, and not written down.
+    GiveUpUnwritten,
+    /// node: a lost partition counts as closed while its last lease may run.
+    CloseLostAtOnce,
+    /// node: a salvage takes the longest log, not the most up-to-date.
+    SalvageLongest,
+    /// node: a salvage joins the entries after damage to those before it, which it may have overwritten.
+    SalvageAcrossDamage,
+    /// node: a salvage takes the snapshot of a witness for a state.
+    SalvageWitness,
+    /// node: a salvage leaves keys in a partition that does not serve them.
+    SalvageStrays,
     /// node: a keyspace is left to one of its replicas, which may be in quarantine, by another.
     LeaveToAnybody,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.

@@ -10,6 +10,7 @@
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
 //! | `rot` | bits that flip in logs, and what must follow |
+//! | `salvage` | what is got out of such logs without their nodes |
 //! | `misreads` | logs are scrubbed, and what is read wrong is vacated |
 //! | `workload` | what clients ask; `elements`: of hashes, sets, sorted sets and lists; `bulk`: in quantity |
 //! | `moves` | what an operator asks: keyspaces that move to other nodes |
@@ -67,6 +68,7 @@ pub mod quorums;
 mod report;
 mod rot;
 mod run;
+mod salvage;
 mod scans;
 mod schedule;
 mod setup;

@@ -287,6 +287,7 @@ impl<'a> Run<'a> {
             Event::Down { node, why } => {
                 self.engines.gone(node);
                 self.let_rot(node);
+                self.try_salvage(node)?;
                 if self.vacating.remove(&node) {
                     self.counters.add("crashes amid vacating", 1);
                 }

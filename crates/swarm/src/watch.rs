@@ -153,6 +153,11 @@ impl Watch {
         self.excused.extend(touched.map(|(replica, _)| *replica));
     }
 
+    /// Whether some catalog has given a group up.
+    pub(crate) fn is_dropped(&self, group: GroupId) -> bool {
+        self.dropped.contains(&group)
+    }
+
     /// A node that starts again is looked at anew.
     pub(crate) fn restarted(&mut self, node: NodeId) {
         self.looked.retain(|(of, _), _| *of != node);

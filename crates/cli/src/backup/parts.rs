@@ -54,7 +54,10 @@ pub(crate) fn parts(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let entries = std::fs::read_dir(dir).map_err(failed)?;
     let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
     let mut paths = paths.map_err(failed)?;
-    paths.retain(|path| path.is_dir());
+    // What a run that was cut off has left is no backup.
+    let is_left =
+        |name: &std::ffi::OsStr| name.to_string_lossy().starts_with(crate::whole::PARTIAL);
+    paths.retain(|path| path.is_dir() && !path.file_name().is_some_and(is_left));
     paths.sort();
     // Of partitions one further down.
     let found: Vec<PathBuf> = paths.iter().flat_map(|dir| parts(dir).unwrap_or_default()).collect();

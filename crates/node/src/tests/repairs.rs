@@ -25,7 +25,7 @@ pub(super) fn rot(disk: SimDisk, _: LogConfig) -> SimDisk {
     flip(disk, b"rotten")
 }
 
-fn flip(mut disk: SimDisk, bytes: &[u8]) -> SimDisk {
+pub(super) fn flip(mut disk: SimDisk, bytes: &[u8]) -> SimDisk {
     let find = |slot| {
         let file = format!("wal-{slot:06}");
         let at = disk.content(&file)?.windows(bytes.len()).position(|it| it == bytes)?;
@@ -257,6 +257,47 @@ fn sound_replicas_are_given_up_by_one_record_and_raise_no_alarm() {
     let alarm =
         |it: &(usize, Output)| matches!(it, (0, Output::Event(crate::Event::Damaged { .. })));
     assert!(!cluster.told.iter().any(alarm));
+}
+
+/// Of the replicas of `x` one is down and one damaged. It is dropped, and node 1 has just heard that it is lost.
+fn dropped_and_lost(bug: Planted) -> Cluster {
+    let mut cluster = Cluster::new(3, planted(bug));
+    for line in ["KEYSPACE CREATE x", "SET x:k rotten", "INCR after", "INCR after", "INCR after"] {
+        cluster.pass(2_000);
+        cluster.run(0, line);
+    }
+    [1, 2].into_iter().for_each(|n| cluster.crash(n));
+    cluster.rot(2);
+    cluster.start(2);
+    cluster.pass(5_000);
+    cluster.run(0, "KEYSPACE DROP x");
+    while cluster.core(0).catalog().partition(X).is_some_and(|it| !it.is_lost()) {
+        cluster.pass(1);
+        assert!(cluster.now() < 40_000);
+    }
+    cluster
+}
+
+#[test]
+fn a_replica_that_was_given_up_does_not_come_back() {
+    for bug in [Planted::NONE, Planted::one(Mutant::GiveUpUnwritten)] {
+        let mut cluster = dropped_and_lost(bug);
+        cluster.crash(0);
+        cluster.start(0);
+        assert_eq!(cluster.core(0).group(X).is_none(), bug == Planted::NONE);
+    }
+}
+
+#[test]
+fn a_lost_partition_keeps_its_name_for_longer_than_any_lease() {
+    for bug in [Planted::NONE, Planted::one(Mutant::CloseLostAtOnce)] {
+        let mut cluster = dropped_and_lost(bug);
+        let election = cluster.core(0).config.election.1.as_millis() as u64;
+        cluster.pass(election * 3 / 2);
+        assert_eq!(cluster.core(0).catalog().get("x").is_some(), bug == Planted::NONE);
+        cluster.pass(election * 3);
+        assert!(cluster.core(0).catalog().get("x").is_none());
+    }
 }
 
 #[test]

@@ -147,3 +147,17 @@ fn a_disk_is_full_only_when_no_room_comes_back() {
     assert_eq!(tries(io::ErrorKind::StorageFull), 3);
     assert_eq!(tries(io::ErrorKind::PermissionDenied), 1);
 }
+
+#[test]
+fn a_sector_that_cannot_be_read_costs_no_other() {
+    let read = |into: &mut [u8], at: u64| {
+        into.fill(7);
+        let is_bad = (at..at + into.len() as u64).contains(&1024);
+        if is_bad { Err(rustix::io::Errno::IO.into()) } else { Ok(()) }
+    };
+    let mut bytes = [1; 1536];
+    assert_eq!(untouched::read_around(read, 512, &mut bytes).unwrap(), [1024]);
+    assert_eq!(bytes[..], [[7; 512], [0; 512], [7; 512]].concat());
+    let short = |_: &mut [u8], _| Err(io::ErrorKind::UnexpectedEof.into());
+    untouched::read_around(short, 0, &mut bytes).unwrap_err();
+}

@@ -315,3 +315,49 @@ fn all_takes_odd_keyspaces_and_says_what_it_leaves_out() {
     assert!(done, "{said}");
     assert_eq!(new.client(1).text("GET MANIFEST:long"), long);
 }
+
+#[test]
+fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
+    let (_guard, dir) = folder();
+    let mut old = Cluster::start("");
+    let config = old.write_config("salvage.toml", &old.config(1));
+    let paths = [config, old.folder(1), old.folder(2), dir.clone()];
+    let [config, one, two, into] = paths.each_ref().map(|it| it.to_str().expect("a path"));
+    let salvage = |more: &[&str]| atoll(&[&["salvage", "--config", config], more].concat());
+    let mut client = old.client(1);
+    assert_eq!(client.text("KEYSPACE CREATE account PARTITIONS 2"), "OK");
+    old.kill(3); // So both others have all.
+    for key in 0..KEYS {
+        while client.text(&format!("SET account:{key} {}", value(key))) != "OK" {}
+    }
+    let (done, said) = salvage(&[into]);
+    assert!(!done && said.contains("a node runs there"), "{said}");
+    let damaged = [1, 2].map(|node| {
+        old.kill(node);
+        let path = old.folder(node).join("wal-000001");
+        let mut bytes = std::fs::read(&path).expect("there");
+        let key = format!("account:{}", node * 40);
+        let at = bytes.windows(key.len()).position(|it| it == key.as_bytes()).expect("written");
+        bytes[at] ^= 1;
+        std::fs::write(&path, &bytes).expect("writable");
+        (path, bytes)
+    });
+
+    let (done, said) = salvage(&["--keyspace", "account", into]);
+    assert!(!done && said.contains("breaks off") && !dir.join("account").exists(), "{said}");
+    let (done, said) = salvage(&["--partial", &format!("{into}-partial")]);
+    assert!(done && said.contains("LOSS: account/"), "{said}");
+    let (done, said) = salvage(&["--from", one, "--from", two, into]);
+    assert!(done && said.contains(&format!("keyspace account, {KEYS} keys")), "{said}");
+    assert!(damaged.iter().all(|(path, bytes)| std::fs::read(path).expect("there") == *bytes));
+
+    let mut new = Cluster::start("");
+    let (done, said) = restore(&new, 1, &dir, &[]);
+    assert!(done, "{said}");
+    holds(&mut new.client(2));
+    new.kill(3);
+    let namesake = new.folder(3);
+    let (done, said) =
+        salvage(&["--from", one, "--from", namesake.to_str().expect("a path"), into]);
+    assert!(!done && said.contains("another disk"), "{said}");
+}
