@@ -13,7 +13,7 @@ use sim::disk::{Crash, Fault};
 use sim::{SimDisk, What};
 use std::collections::BTreeSet;
 use stdx::{NodeId, Prng};
-use storage::{Groups, Log, LogConfig};
+use storage::{Damage, Groups, Log, LogConfig};
 
 /// So many bits are tried: most of a log's files is zeros, or released.
 const TRIES: usize = 24;
@@ -72,7 +72,9 @@ fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Gr
     let (_, before) = Log::open(trial.clone(), config).ok()?;
     trial.inject(fault.clone());
     let (_, after) = Log::open(trial, config).ok()?;
-    let groups = after.damage.into_iter().find(|it| !before.damage.contains(it))?.groups;
+    // By positions: an older damage is another value once the header that has its roster is hit.
+    let is_new = |it: &Damage| before.damage.iter().all(|old| old.positions != it.positions);
+    let groups = after.damage.into_iter().find(is_new)?.groups;
     (!groups.covers(CATALOG_GROUP) && !groups.covers(NODE_RECORDS)).then_some((fault, groups))
 }
 
