@@ -385,8 +385,8 @@ impl protocol::Record for Record {
 /// The tag of notes, which a node can do without: damage there must not stop it. Group 62 shares it.
 const NOTES: u64 = 62;
 
-/// The tag of a group's records in the log, for good. The log may report damage by tags modulo 64: those of the catalog and
-/// of the node's own records must not be shared, since damage there stops the whole node.
+/// The tag of a group's records in the log, for good. The log may report damage by tags modulo 64: those of the catalog
+/// and of the node's own records must not be shared, since damage there stops the whole node.
 pub(crate) fn tag(group: GroupId) -> u64 {
     const SHARED: u64 = 62;
     match group.checked_sub(1) {

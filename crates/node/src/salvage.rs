@@ -88,8 +88,8 @@ impl Salvage {
         }
     }
 
-    /// Adds what a log with this damage holds of the `wanted` groups; answers whose it is, if it still says so. After an
-    /// error, as for a log of another cluster, nothing more is to be asked.
+    /// Adds what a log with this damage holds of the `wanted` groups; answers whose it is, if it still says so. After
+    /// an error, as for a log of another cluster, nothing more is to be asked.
     pub fn read<D: Disk>(
         &mut self,
         (log, damage): (&mut Log<D>, &[Damage]),

@@ -21,7 +21,8 @@
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
-//! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; [`Untouched`]: one that is only read; `brake`: one that is slow on demand |
+//! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; `brake`: one that is slow on demand |
+//! | `disk/untouched` | [`Untouched`]: one that is only read |
 //! | `clock` | time, and the first seed |
 //!
 //! Invariants

@@ -8,8 +8,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use storage::{Disk, DiskError};
 
-/// A [`Disk`] on which nothing is ever written: what recovery would tidy up stays. Sectors that the medium does not give
-/// back read as zeros, so the log finds damage there and goes on.
+/// A [`Disk`] on which nothing is ever written: what recovery would tidy up stays. Sectors that the medium does not
+/// give back read as zeros, so the log finds damage there and goes on.
 #[derive(Debug)]
 pub struct Untouched {
     folder: PathBuf,

@@ -1,8 +1,8 @@
 //! Which groups a batch holds, so that damage to it costs no others.
 //!
 //! A header has room for a mask of tags modulo 64. The batch *after* it says which tags those are: it stands apart from
-//! the damage, and a batch that has none after it is torn, not damaged. A roster only ever narrows a mask, so the log is
-//! read as well without it: one that does not verify, or by a release that knows none.
+//! the damage, and a batch that has none after it is torn, not damaged. A roster only ever narrows a mask, so the log
+//! is read as well without it: one that does not verify, or by a release that knows none.
 
 use super::layout::MAGIC;
 
