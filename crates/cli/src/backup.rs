@@ -1,6 +1,7 @@
 //! `atoll backup`: a keyspace into a folder, while it is served; and what was committed since, the next time.
 
 pub(crate) mod chunks;
+pub(crate) mod common;
 pub(crate) mod manifest;
 pub(crate) mod moment;
 pub(crate) mod parts;
@@ -12,13 +13,13 @@ use crate::client::{Client, Fields};
 use crate::whole::{named, sync_folder, write_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
+use common::Common;
 use manifest::{File, Manifest};
 use parts::{Partitions, complete, contract_of, cut_of, keyspaces, partitions, parts, table_of};
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use stdx::Planted;
-use wire::resp::Reply;
 
 /// So long it waits for a keyspace without a word.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -37,9 +38,12 @@ pub(crate) struct Backup {
     /// The keyspace
     #[arg(long, required_unless_present = "all")]
     keyspace: Option<String>,
-    /// Every keyspace, each into a folder of its name; each is consistent by itself
+    /// Users, functions and every keyspace, each into a folder of its name; each is consistent by itself
     #[arg(long, conflicts_with = "keyspace")]
     all: bool,
+    /// Without users and functions
+    #[arg(long)]
+    keys_only: bool,
     /// Each partition as of a moment of its own, so that writes are never held
     #[arg(long)]
     apart: bool,
@@ -72,6 +76,7 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
             );
             said.iter().for_each(|line| out::line(format_args!("{line}")));
         }
+        Common::read(dir)?.inspect(|it| it.describe(dir));
         return Ok(());
     }
     let dir = args.dir.as_deref().ok_or("a folder is missing")?;
@@ -79,21 +84,7 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if !args.all {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
-    left_out(&mut client);
     all(args, &keyspaces(&mut client)?, dir)
-}
-
-/// "All" are keyspaces. What the catalog holds beside them is named, if this user may see it.
-fn left_out(client: &mut Client) {
-    for (what, ask, always) in
-        [("functions", ["FUNCTION", "LIST"], 0), ("users", ["ACL", "USERS"], 1)]
-    {
-        if matches!(client.ask(&ask), Ok(Reply::Array(all)) if all.len() > always) {
-            out::line(format_args!(
-                "the cluster has {what}, which no backup holds: see docs/backup.md"
-            ));
-        }
-    }
 }
 
 /// One that fails does not keep the others from their backups.
@@ -106,6 +97,22 @@ fn all(args: &Backup, names: &[String], dir: &Path) -> Result<(), Failure> {
             client.and_then(|mut it| whole(&mut it, name, &dir.join(name), args.apart))
         {
             missing.push(format!("keyspace {name} is not backed up: {why}"));
+        }
+    }
+    if args.keys_only && dir.join(common::NAME).exists() {
+        let path = dir.join(common::NAME);
+        out::line(format_args!(
+            "{}: OF AN EARLIER RUN; a restore brings its users back",
+            path.display()
+        ));
+    }
+    // A node that has reached no keyspace may be cut off, and know older users than the folder has.
+    if !args.keys_only && missing.len() < names.len() {
+        let client = Client::connect(&args.addr, args.password.as_deref());
+        if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.write(dir)) {
+            missing.push(format!(
+                "users and functions are not backed up: {why}; --keys-only does without"
+            ));
         }
     }
     for part in parts(dir).unwrap_or_default() {

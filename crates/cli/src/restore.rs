@@ -4,6 +4,7 @@
 //! keyspace's log piece by piece. The keyspace is not served until the last piece is applied. What was cut off
 //! goes on when it is run again: the cluster knows how far it was, and of which backup and position.
 
+use crate::backup::common::Common;
 use crate::backup::manifest::{File, Manifest};
 use crate::backup::parts::{Part, complete, contract_of, cut_of, keyspaces, partitions, table_of};
 use crate::backup::{Progress, moment, read};
@@ -41,10 +42,14 @@ pub(crate) struct Restore {
     /// Clauses in place of the contract in the backup, such as 'REPLICATION raft N=1' for a smaller cluster
     #[arg(long, value_name = "CLAUSES")]
     contract: Option<String>,
+    /// Without the users and functions that a backup of all keyspaces has
+    #[arg(long)]
+    keys_only: bool,
 }
 
 pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     let all = complete(&args.dir)?;
+    let common = if args.keys_only { None } else { Common::read(&args.dir)? };
     match (&all[..], args.at) {
         ([_, _, ..], Some(_)) => {
             Err(format!("--at is of one keyspace: name a folder within {}", args.dir.display()))
@@ -52,8 +57,12 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
         ([parts], Some(_)) if parts.len() > 1 => {
             Err("--at is for a keyspace of one partition: each has positions of its own".into())
         }
-        _ => all.iter().try_for_each(|parts| restore(args, parts, all.len() > 1)),
-    }
+        _ => {
+            all.iter().try_for_each(|parts| restore(args, parts, all.len() > 1 || common.is_some()))
+        }
+    }?;
+    let Some(common) = common else { return Ok(()) };
+    common.restore(&mut Client::connect(&args.addr, args.password.as_deref())?)
 }
 
 /// A keyspace, from the backups of all its partitions; as one of `several`, unless that was done before.
@@ -84,13 +93,17 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
         reachable(&state, keyspace, &names)?;
         let contract = args.contract.as_ref().unwrap_or(&manifest.contract);
         let id = backup_id(manifest, at)?;
-        sealed = match target.prepare(keyspace, &names, contract)? {
-            Found::Closed => true,
-            Found::Default => false,
-            // An earlier run has come this far, and perhaps not to the next keyspace.
-            Found::Open if several && nth == 0 && target.holds(keyspace, id)? => break,
-            Found::Open => return Err(format!("keyspace {keyspace} exists already")),
-        };
+        if nth == 0 {
+            sealed = match target.prepare(keyspace, &names, contract)? {
+                Found::Closed => true,
+                Found::Default => false,
+                // An earlier run has come this far, and perhaps not to the next keyspace.
+                Found::Open if several && target.holds(keyspace, id)? => break,
+                Found::Open => return Err(format!("keyspace {keyspace} exists already")),
+            };
+        } else if sealed && !target.is_being_restored(keyspace)? {
+            return Err(format!("keyspace {keyspace} was opened or dropped meanwhile"));
+        }
         // By its place: a partition that was split off has a number of its own, and a new keyspace counts them through.
         let name = target.fits(keyspace, (&manifest.contract, parts.len()), nth)?;
         changed |= target.load((&name, sealed), id, state)?;

@@ -1,6 +1,7 @@
 //! `atoll salvage`: a backup from the folders of stopped nodes, when no majority is left to give one.
 
 use crate::backup::chunks::Kind;
+use crate::backup::common::Common;
 use crate::backup::manifest::Manifest;
 use crate::backup::{Place, folder_of, write};
 use crate::config::Begin;
@@ -24,10 +25,13 @@ pub(crate) struct Salvage {
     /// A node's data folder, or a copy; say it for each that is left, damaged ones too [default: that of --config]
     #[arg(long, value_name = "FOLDER")]
     from: Vec<PathBuf>,
-    /// Only this keyspace
+    /// Only this keyspace, and no users or functions
     #[arg(long)]
     keyspace: Option<String>,
-    /// Take what there is even where the folders show that something is missing
+    /// Take what these folders have though other nodes may have acknowledged more
+    #[arg(long)]
+    minority: bool,
+    /// The same, and even where the folders show that something is missing
     #[arg(long)]
     partial: bool,
     /// Where the backups go, each keyspace into a new folder of its name
@@ -42,7 +46,7 @@ pub(crate) fn run(args: &Salvage) -> Result<(), Failure> {
     let paths = if args.from.is_empty() { std::slice::from_ref(&options.dir) } else { &args.from };
     let mut folders = paths.iter().map(|path| Folder::open(path)).collect::<Result<Vec<_>, _>>()?;
     let mut salvage = node::Salvage::new(&options.config);
-    let catalog = catalog(&mut salvage, &mut folders, args.partial)?;
+    let (catalog, is_current) = catalog(&mut salvage, &mut folders, args)?;
     let keyspaces: Vec<&Keyspace> = match &args.keyspace {
         Some(name) => vec![catalog.get(name).ok_or_else(|| format!("no such keyspace: {name}"))?],
         None => catalog.iter().collect(),
@@ -52,14 +56,17 @@ pub(crate) fn run(args: &Salvage) -> Result<(), Failure> {
     for folder in &mut folders {
         folder.read(&mut salvage, |group| groups.contains(&group))?;
     }
-    let job = Job { args, options: &options, salvage, catalog: &catalog };
+    let job = Job { args, options: &options, salvage, catalog: &catalog, is_current };
     let failed = |it: &&Keyspace| {
         job.keyspace(it).err().map(|why| format!("keyspace {} is not salvaged: {why}", it.name))
     };
-    let missing: Vec<String> = keyspaces.iter().filter_map(failed).collect();
-    out::line(format_args!(
-        "acknowledged writes that only other nodes had are missing; writes that were never acknowledged may be there"
-    ));
+    let mut missing: Vec<String> = keyspaces.iter().filter_map(failed).collect();
+    if args.keyspace.is_none() && missing.len() < keyspaces.len() {
+        let users = catalog.users().map(|(name, user)| user.line(name));
+        let libraries = catalog.libraries().iter().map(|(name, it)| (name.clone(), &it.code()[..]));
+        let common = Common::new(users, libraries);
+        missing.extend(common.and_then(|it| it.write(&args.dir)).err());
+    }
     if missing.is_empty() { Ok(()) } else { Err(missing.join("\n")) }
 }
 
@@ -89,7 +96,7 @@ impl Folder<'_> {
         into: &mut node::Salvage,
         wanted: impl Fn(GroupId) -> bool,
     ) -> Result<Option<NodeId>, Failure> {
-        let read = into.read((&mut self.log, &self.recovery.damage), wanted);
+        let read = into.read((&mut self.log, &self.recovery), wanted);
         read.map_err(|why| format!("{}: {why}", self.path.display()))
     }
 
@@ -106,42 +113,62 @@ impl Folder<'_> {
         ))
     }
 
-    fn describe(&self, node: Option<NodeId>) {
+    fn describe(&self, node: Option<NodeId>, salvage: &node::Salvage) {
         let whose = node.map_or("of an unknown node".into(), |node| format!("node {node}"));
         let damage = match &self.recovery.damage[..] {
-            [] => "no damage".into(),
+            [] => "no damage seen".into(),
             [only] => only.to_string(),
             [first, more @ ..] => format!("{first}, and {} more such places", more.len()),
         };
         let torn = if self.recovery.torn.is_some() { "; its last write is torn" } else { "" };
-        out::line(format_args!("{}: {whose}; {damage}{torn}", self.path.display()));
+        let is_short = node.is_some_and(|node| salvage.is_short(node, self.recovery.next));
+        let short = if is_short { "; it is an older copy, or has lost its end" } else { "" };
+        out::line(format_args!("{}: {whose}; {damage}{torn}{short}", self.path.display()));
     }
 }
 
-/// Reads the folders a first time, for what there was.
+/// Reads the folders a first time: what there was, and whether that is the last word.
 fn catalog(
     salvage: &mut node::Salvage,
     folders: &mut [Folder<'_>],
-    partial: bool,
-) -> Result<Catalog, Failure> {
-    for folder in folders {
-        let node = folder.read(salvage, |group| group == CATALOG_GROUP)?;
-        folder.describe(node);
-        folder.blind_spot().map_or(Ok(()), |loss| tolerate(&loss, partial))?;
-    }
+    args: &Salvage,
+) -> Result<(Catalog, bool), Failure> {
+    let read = |it: &mut Folder<'_>| it.read(salvage, |group| group == CATALOG_GROUP);
+    let nodes: Vec<_> = folders.iter_mut().map(read).collect::<Result<_, _>>()?;
+    folders.iter().zip(nodes).for_each(|(folder, node)| folder.describe(node, salvage));
+    let blind: Vec<String> = folders.iter().filter_map(Folder::blind_spot).collect();
+    blind.iter().try_for_each(|loss| args.tolerate(loss))?;
     let found = salvage.catalog().map_err(|why| format!("the catalog: {why}"))?;
     let found = found.ok_or("nothing is left of the catalog: add the folder of any other node")?;
-    found.loss.map_or(Ok(()), |loss| tolerate(&format!("the catalog: {loss}"), partial))?;
-    Ok(found.state)
+    args.accept("the catalog", &found)?;
+    if !found.is_whole {
+        out::line(format_args!(
+            "the catalog: may be behind, in its keyspaces, users and functions"
+        ));
+    }
+    Ok((found.state, found.is_whole && blind.is_empty()))
 }
 
-/// A loss that is known is taken only by one who says so.
-fn tolerate(loss: &str, partial: bool) -> Result<(), Failure> {
-    if !partial {
-        return Err(format!("{loss}; try other folders, or take what there is with --partial"));
+impl Salvage {
+    /// Less than all that was acknowledged is taken only by one who says so.
+    fn accept<State>(&self, what: &str, it: &Salvaged<State>) -> Result<(), Failure> {
+        match it.loss {
+            Some(loss) => self.tolerate(&format!("{what}: {loss}")),
+            None if it.is_whole || self.minority || self.partial => Ok(()),
+            None => Err(format!(
+                "{what}: too few of its replicas can be read to their end, so others may have acknowledged more; add \
+                 their folders, or take what these have with --minority"
+            )),
+        }
     }
-    out::line(format_args!("LOSS: {loss}"));
-    Ok(())
+
+    fn tolerate(&self, loss: &str) -> Result<(), Failure> {
+        if !self.partial {
+            return Err(format!("{loss}; try other folders, or take what there is with --partial"));
+        }
+        out::line(format_args!("LOSS: {loss}"));
+        Ok(())
+    }
 }
 
 /// All folders are read.
@@ -150,6 +177,8 @@ struct Job<'a> {
     options: &'a server::NodeOptions,
     salvage: node::Salvage,
     catalog: &'a Catalog,
+    /// Else a partition that is whole need not be the one that has served its keys last.
+    is_current: bool,
 }
 
 impl Job<'_> {
@@ -163,12 +192,23 @@ impl Job<'_> {
         }
         // Amid a split or a merge there is one more, which serves no keys.
         let count = keyspace.scheme.partitions() as usize;
-        let keys: u64 = write_folder(&dir, |dir| {
+        let parts: Vec<(u64, bool)> = write_folder(&dir, |dir| {
             let place = |nth| if count == 1 { dir.to_owned() } else { folder_of(dir, nth) };
-            (0..count).map(|nth| self.partition(keyspace, nth, &place(nth))).sum()
+            (0..count).map(|nth| self.partition(keyspace, nth, &place(nth))).collect()
         })?;
-        out::line(format_args!("{}: keyspace {}, {keys} keys", dir.display(), keyspace.name));
-        if keyspace.can_be_cut() {
+        let keys: u64 = parts.iter().map(|(keys, _)| keys).sum();
+        let is_whole = self.is_current && parts.iter().all(|(_, is_whole)| *is_whole);
+        let verdict = if is_whole {
+            "with every acknowledged write"
+        } else {
+            "acknowledged writes MAY BE MISSING"
+        };
+        out::line(format_args!(
+            "{}: keyspace {}, {keys} keys; {verdict}",
+            dir.display(),
+            keyspace.name
+        ));
+        if keyspace.can_be_cut() && !is_whole {
             out::line(format_args!(
                 "  if these nodes have missed a part of a split, a merge or a placing, its keys are missing or old"
             ));
@@ -176,23 +216,28 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Answers how many keys it has.
-    fn partition(&self, keyspace: &Keyspace, nth: usize, dir: &Path) -> Result<u64, Failure> {
+    /// Answers how many keys it has, and whether it is whole.
+    fn partition(
+        &self,
+        keyspace: &Keyspace,
+        nth: usize,
+        dir: &Path,
+    ) -> Result<(u64, bool), Failure> {
         let partition = &keyspace.partitions[nth];
         let name = &partition.name;
-        let Salvaged { state, loss } = self
+        let it = self
             .salvage
             .partition(self.catalog, (keyspace, partition))
             .map_err(|why| format!("{name}: {why}"))?;
-        let (index, keys) = (state.index(), state.keys());
         let nodes: Vec<String> = partition.members.iter().map(|(_, it)| it.to_string()).collect();
-        if let Some(loss) = loss {
-            tolerate(&format!("{name}, of nodes {}: {loss}", nodes.join(" ")), self.args.partial)?;
-        }
-        out::line(format_args!("{name}: position {index}, {keys} keys{}", self.age(state.time())));
+        self.args.accept(&format!("{name}, of nodes {}", nodes.join(" ")), &it)?;
+        let Salvaged { state, is_whole, .. } = it;
+        let (index, keys, age) = (state.index(), state.keys(), self.age(state.time()));
+        let behind = if is_whole { "" } else { "; may be behind" };
+        out::line(format_args!("{name}: position {index}, {keys} keys{age}{behind}"));
         let cluster = self.options.config.cluster.clone();
         save(state, Manifest::new(cluster, name.clone(), keyspace.contract.to_string()), dir)?;
-        Ok(keys)
+        Ok((keys, is_whole))
     }
 
     fn age(&self, written: WallClock) -> String {

@@ -9,9 +9,6 @@ use storage::{Needs, Stretch, Ticket};
 use wire::resp::Args;
 use wire::{Reader, Wire};
 
-/// So many keys may be removed while a load for a read is under way; with more it is loaded again.
-const SPARE: usize = 16;
-
 impl Db {
     /// Whether keys may have to be loaded: else there is nothing to prepare.
     pub fn misses(&self) -> bool {
@@ -57,7 +54,7 @@ impl Db {
         // Of the keys that a scan meets, so many may be gone or due before it is executed; and the cursor it
         // answers is the next one's.
         let due = if needs.stretches.is_empty() { 0 } else { self.due(now_ms) };
-        let passed = needs.keys.len() + due + SPARE + 1;
+        let passed = needs.keys.len() + due + 1;
         let len = self.len();
         let named = needs.keys.len();
         needs.stretches.retain_mut(|stretch| {

@@ -333,7 +333,13 @@ impl Node {
         }
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let view = group.view.as_mut().expect("just frozen");
-        let Some((bytes, last)) = view.give(&mut group.machine, seq, chunk_bytes) else { return };
+        let Some((bytes, last)) = view.give(&mut group.machine, seq, chunk_bytes) else {
+            // A new view would wait for the engine all over again.
+            if view.is_being_read() && !self.config.planted.is(Mutant::TransferOutwaitsEngine) {
+                group.raft.excuse_transfer(to);
+            }
+            return;
+        };
         let mark = view.mark.clone();
         self.sent(now, bytes.len());
         let request = raft::Request::Chunk { to, transfer, mark, seq, bytes, last };

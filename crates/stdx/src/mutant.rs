@@ -351,6 +351,18 @@ pub enum Mutant {
     FreezeSeesLater,
     /// storage: such a view shows of a key that was written twice what the first write left.
     ReplaceImage,
+    /// storage: a key that is written while a freeze is held keeps its place before it.
+    OverwriteBeforeFreeze,
+    /// storage: all that is dirty goes to the engine at once before a freeze, and every load waits behind it.
+    FlushAtOnce,
+    /// storage: keys are loaded by position before the engine has heard of those that were removed.
+    ScanBeforeRemovals,
+    /// storage: a stretch counts as loaded though its keys were removed since.
+    CountRemoved,
+    /// node: a transfer starts over because its view takes long to be read.
+    TransferOutwaitsEngine,
+    /// storage: damage to several batches is laid to the groups of the last one.
+    RosterOfLastBatch,
     /// raft: a learner that has forgotten its leader asks nobody.
     LearnerWaitsInSilence,
     /// raft: a learner that has asked counts the answers, and stands.
@@ -433,6 +445,12 @@ pub enum Mutant {
     SalvageWitness,
     /// node: a salvage leaves keys in a partition that does not serve them.
     SalvageStrays,
+    /// node: a salvage takes a lost replica, whose records were released, for one that has acknowledged nothing.
+    SalvageTrustsLost,
+    /// node: a salvage counts a log that is known to lack its end.
+    SalvageTrustsShort,
+    /// node: a salvage counts majorities among the members of its snapshot, not those of its last entry.
+    SalvageOldMembers,
     /// node: a keyspace is left to one of its replicas, which may be in quarantine, by another.
     LeaveToAnybody,
     /// node: a replica that is being rebuilt asks for chunks faster than its engine writes them.

@@ -4,11 +4,12 @@
 use super::chunks::{Kind, Written};
 use crate::Failure;
 use crate::whole::write_whole;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
 pub(crate) const NAME: &str = "MANIFEST";
-const FORMAT: u32 = 1;
+pub(super) const FORMAT: u32 = 1;
 const LAST_LINE: &str = "xxh3 ";
 
 /// A backup of one keyspace.
@@ -78,33 +79,11 @@ impl Manifest {
 
     /// The text, its checksum included.
     pub(crate) fn text(&self) -> Result<String, Failure> {
-        let mut text = serde_json::to_string_pretty(self).map_err(|e| e.to_string())?;
-        text.push('\n');
-        let sum = storage::hash_of(text.as_bytes());
-        Ok(format!("{text}{LAST_LINE}{sum:016x}\n"))
+        seal(self)
     }
 
     pub(crate) fn parse(text: &str) -> Result<Manifest, Failure> {
-        let at = text.trim_end_matches('\n').rfind('\n').map_or(0, |at| at + 1);
-        let (body, last) = text.split_at(at);
-        let expected = format!("{LAST_LINE}{:016x}\n", storage::hash_of(body.as_bytes()));
-        if last != expected {
-            return Err(format!(
-                "{NAME} offset {at}: the last line is `{}`, expected `{}`: it was changed or cut off",
-                last.trim_end(),
-                expected.trim_end()
-            ));
-        }
-        // The format first: what a later one holds is not for this release to judge.
-        let value: serde_json::Value =
-            serde_json::from_str(body).map_err(|e| format!("{NAME}: {e}"))?;
-        let format = value.get("format").and_then(serde_json::Value::as_u64);
-        if format != Some(FORMAT.into()) {
-            let found = format.map_or("none".into(), |format| format.to_string());
-            return Err(format!("{NAME}: format {found}, this release reads {FORMAT}"));
-        }
-        let manifest: Manifest =
-            serde_json::from_value(value).map_err(|e| format!("{NAME}: {e}"))?;
+        let manifest: Manifest = unseal(NAME, text)?;
         let plain = |file: &File| !file.name.contains('/') && !file.name.starts_with('.');
         match manifest.files.first() {
             Some(first) if first.kind == Kind::Full && manifest.files.iter().all(plain) => {
@@ -159,4 +138,35 @@ impl Manifest {
         }
         Ok(&self.files[first..first + len])
     }
+}
+
+/// JSON, and a last line with its checksum.
+pub(super) fn seal(value: &impl Serialize) -> Result<String, Failure> {
+    let mut text = serde_json::to_string_pretty(value).map_err(|e| e.to_string())?;
+    text.push('\n');
+    let sum = storage::hash_of(text.as_bytes());
+    Ok(format!("{text}{LAST_LINE}{sum:016x}\n"))
+}
+
+/// What [`seal`] has made of something with a field `format`; errors name the file.
+pub(super) fn unseal<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, Failure> {
+    let at = text.trim_end_matches('\n').rfind('\n').map_or(0, |at| at + 1);
+    let (body, last) = text.split_at(at);
+    let expected = format!("{LAST_LINE}{:016x}\n", storage::hash_of(body.as_bytes()));
+    if last != expected {
+        return Err(format!(
+            "{file} offset {at}: the last line is `{}`, expected `{}`: it was changed or cut off",
+            last.trim_end(),
+            expected.trim_end()
+        ));
+    }
+    // The format first: what a later one holds is not for this release to judge.
+    let value: serde_json::Value =
+        serde_json::from_str(body).map_err(|e| format!("{file}: {e}"))?;
+    let format = value.get("format").and_then(serde_json::Value::as_u64);
+    if format != Some(FORMAT.into()) {
+        let found = format.map_or("none".into(), |format| format.to_string());
+        return Err(format!("{file}: format {found}, this release reads {FORMAT}"));
+    }
+    serde_json::from_value(value).map_err(|e| format!("{file}: {e}"))
 }

@@ -72,7 +72,7 @@ impl Catalog {
     }
 
     /// All libraries, by name.
-    pub(crate) fn libraries(&self) -> &BTreeMap<String, Library> {
+    pub fn libraries(&self) -> &BTreeMap<String, Library> {
         &self.shared.libraries
     }
 

@@ -2,13 +2,15 @@
 //! 5.3 of the Raft paper), so it does not matter who held it: one log fills the holes of another, and that of a witness
 //! goes on from the snapshot of a full replica.
 
-use super::{Loss, Salvaged};
+use super::Loss;
 use crate::backup::Logged;
 use crate::machine::Machine;
 use crate::replay::{Replay, ReplayError};
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Db;
-use stdx::{Bytes, Mutant, Planted};
+use protocol::quorum;
+use raft::Configuration;
+use stdx::{Bytes, Mutant, NodeId, NodeSet, Planted, Position};
 
 /// Names an entry; the greater is the more up to date (section 5.4.1). The default stands before the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +27,15 @@ pub(super) struct Snapshot {
     pub(super) chunks: Vec<Bytes>,
 }
 
+/// A replica whose last entry was heard of: it would vote for a log that has the newest of all.
+#[derive(Debug)]
+pub(super) struct Voter {
+    pub(super) replica: NodeId,
+    /// By the log of this node, which ends there.
+    pub(super) node: NodeId,
+    pub(super) end: Position,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Pool {
     /// The newest. It is committed, so no log that passes it by counts.
@@ -39,6 +50,9 @@ pub(super) struct Pool {
     committed: u64,
     /// The greatest with which a log ends that is not damaged behind it.
     sound_end: Id,
+    /// The members as of these entries.
+    configurations: BTreeMap<Id, Configuration>,
+    voters: Vec<Voter>,
 }
 
 impl Pool {
@@ -54,6 +68,15 @@ impl Pool {
 
     pub(super) fn hear_sound_end(&mut self, last: Id) {
         self.sound_end = self.sound_end.max(last);
+    }
+
+    pub(super) fn hear_members(&mut self, id: Id, members: Configuration) {
+        self.configurations.insert(id, members);
+    }
+
+    pub(super) fn add_voter(&mut self, voter: Voter, founders: NodeSet) {
+        self.voters.push(voter);
+        self.hear_members(Id::default(), Configuration::of(founders));
     }
 
     pub(super) fn add_entry(&mut self, id: Id, command: Option<Bytes>) {
@@ -76,7 +99,7 @@ impl Pool {
     }
 
     /// The entries from the snapshot to the most up-to-date one that they lead to, the last one first.
-    fn chain(&self, planted: Planted) -> Vec<Id> {
+    pub(super) fn chain(&self, planted: Planted) -> Vec<Id> {
         let mut reached = BTreeSet::from([self.snapshot.last]);
         for id in self.entries.keys() {
             if reached.contains(&self.before(*id)) {
@@ -94,10 +117,10 @@ impl Pool {
     /// The state up to the index `upto` at most. `db` is empty; `first` makes the state before any entry.
     pub(super) fn replay(
         &self,
+        chain: &[Id],
         (db, first): (Db, impl FnOnce(Db) -> Machine),
         upto: u64,
-        planted: Planted,
-    ) -> Result<Salvaged<Replay>, ReplayError> {
+    ) -> Result<Replay, ReplayError> {
         let Snapshot { last, chunks } = &self.snapshot;
         let machine = match chunks.first() {
             Some(header) => Machine::stage(header, db, Planted::NONE)?,
@@ -105,7 +128,6 @@ impl Pool {
         };
         let mut state = Replay { machine, term: last.term };
         chunks.iter().skip(1).try_for_each(|chunk| state.load(chunk))?;
-        let chain = self.chain(planted);
         for id in chain.iter().rev().take_while(|id| id.index <= upto) {
             state.play(Logged {
                 index: id.index,
@@ -113,11 +135,31 @@ impl Pool {
                 payload: self.entries[id].clone(),
             })?;
         }
-        Ok(Salvaged { state, loss: self.loss(*chain.first().unwrap_or(last)) })
+        Ok(state)
     }
 
-    /// If nothing after `last` can be reached.
-    fn loss(&self, last: Id) -> Option<Loss> {
+    /// Whether nothing can have been committed without one of the voters that `count`. The newest members of the chain
+    /// decide, as in an election. Each half is asked for: a joint configuration need not be committed, and then the old
+    /// half has gone on alone.
+    pub(super) fn meets_every_majority(
+        &self,
+        chain: &[Id],
+        counts: impl Fn(&Voter) -> bool,
+        planted: Planted,
+    ) -> bool {
+        let chain = if planted.is(Mutant::SalvageOldMembers) { &[] } else { chain };
+        let mut ids = chain.iter().chain([&self.snapshot.last]);
+        let Some(members) = ids.find_map(|id| self.configurations.get(id)) else { return false };
+        let is_unheard =
+            |id: &NodeId| !self.voters.iter().any(|it| it.replica == *id && counts(it));
+        let unheard: NodeSet = members.electors().iter().filter(is_unheard).collect();
+        let halves = [&members.voters, &members.outgoing];
+        members.is_valid() && !halves.iter().any(|half| quorum::reached(half, &unheard))
+    }
+
+    /// What is known to lie beyond the chain.
+    pub(super) fn loss(&self, chain: &[Id]) -> Option<Loss> {
+        let last = *chain.first().unwrap_or(&self.snapshot.last);
         if last == Id::default() {
             Some(Loss::All)
         } else if self.newest > last || self.committed > last.index {

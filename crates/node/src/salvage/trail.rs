@@ -16,8 +16,8 @@ pub(super) struct Trail {
     pub(super) group: GroupId,
     /// What is known of the replica's Raft log, by index.
     log: BTreeMap<u64, Id>,
-    /// Whether later entries than those may be lost.
-    is_cut: bool,
+    /// Whether it has no later entries, whatever is damaged or released: a record since has cut off all behind it.
+    shows_end: bool,
     staged: Option<Staged>,
     /// Its newest snapshot of a state that no command has touched. All those of a witness look so, and whether this is
     /// one the log may say only later.
@@ -34,14 +34,14 @@ struct Staged {
 
 impl Trail {
     pub(super) fn new(group: GroupId, planted: Planted) -> Trail {
-        Trail { group, log: BTreeMap::new(), is_cut: false, staged: None, hollow: None, planted }
+        Trail { group, log: BTreeMap::new(), shows_end: false, staged: None, hollow: None, planted }
     }
 
     /// Records are lost here: they may have overwritten entries. Whether one was a chunk, seals will tell.
     pub(super) fn pass(&mut self, lost: &Damage) {
         if lost.groups.covers(tag(self.group)) && !self.planted.is(Mutant::SalvageAcrossDamage) {
             self.log.clear();
-            self.is_cut = true;
+            self.shows_end = false;
             self.staged.take_if(|it| it.seals.are_plain());
         }
     }
@@ -57,7 +57,9 @@ impl Trail {
                 entries.iter().for_each(|entry| self.entry(entry, pool));
             }
             Record::Raft { record: raft::Record::Mark { mark, keeps_suffix, .. }, .. } => {
-                self.mark(Id { term: mark.term, index: mark.index }, keeps_suffix, pool);
+                let last = Id { term: mark.term, index: mark.index };
+                pool.hear_members(last, *mark.configuration);
+                self.mark(last, keeps_suffix, pool);
             }
             _ => {}
         }
@@ -72,7 +74,10 @@ impl Trail {
         pool.hear_of(id, before);
         self.log.split_off(&id.index);
         self.log.insert(id.index, id);
-        self.is_cut = false;
+        self.shows_end = true;
+        if let raft::Kind::Config(members) = &entry.kind {
+            pool.hear_members(id, members.as_ref().clone());
+        }
         let command = command(entry);
         if command.is_none_or(|it| intact(self.group, it, self.planted).is_ok()) {
             pool.add_entry(id, command.cloned());
@@ -94,7 +99,7 @@ impl Trail {
         pool.hear_of(last, None);
         self.log = if keeps_suffix { self.log.split_off(&last.index) } else { BTreeMap::new() };
         self.log.insert(last.index, last);
-        self.is_cut &= keeps_suffix;
+        self.shows_end |= !keeps_suffix;
         if let Some(next) = self.log.get(&(last.index + 1)) {
             pool.hear_of(*next, Some(last));
         }
@@ -109,11 +114,17 @@ impl Trail {
         }
     }
 
+    pub(super) fn shows_end(&self) -> bool {
+        self.shows_end
+    }
+
+    /// The last entry that is known.
+    pub(super) fn last(&self) -> Id {
+        self.log.values().next_back().copied().unwrap_or_default()
+    }
+
     /// There are no more records. The replica `is_full` if it surely was no witness.
     pub(super) fn end(self, is_full: bool, pool: &mut Pool) {
-        if let Some(last) = self.log.values().next_back().filter(|_| !self.is_cut) {
-            pool.hear_sound_end(*last);
-        }
         if let Some(snapshot) = self.hollow.filter(|_| is_full) {
             pool.add_snapshot(snapshot);
         }

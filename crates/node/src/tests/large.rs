@@ -460,3 +460,21 @@ fn entries_that_a_start_has_applied_stay_in_the_log() {
     assert!(keeps_what_it_has_applied(Planted::NONE));
     assert!(!keeps_what_it_has_applied(Planted::one(Mutant::ReleaseRedone)));
 }
+
+#[test]
+fn a_transfer_waits_for_its_view_however_long_that_takes() {
+    for planted in [Planted::NONE, Planted::one(Mutant::TransferOutwaitsEngine)] {
+        let (mut trio, leader, _) = Trio::with_large_table(LEVEL, planted);
+        trio.sets(leader, 300);
+        trio.turns(10_000); // Until its own snapshots are over.
+        trio.cut = None;
+        trio.turns(1_000);
+        let transfer = |trio: &Trio| trio.group(leader).view.as_ref().map(|view| view.purpose);
+        let first = transfer(&trio).expect("it has begun");
+        for _ in 0..4_000 {
+            trio.engines[leader].1.iter_mut().for_each(|(heard, _)| *heard = u64::MAX);
+            trio.turn();
+        }
+        assert_eq!(transfer(&trio) == Some(first), planted == Planted::NONE);
+    }
+}

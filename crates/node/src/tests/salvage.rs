@@ -35,13 +35,25 @@ impl Cluster {
     }
 }
 
-/// The keys of `x` in order, and whether more is known to be missing.
-fn salvaged(disks: &[SimDisk], bug: Planted) -> (Vec<String>, bool) {
-    let mut salvage = Salvage::new(&planted(bug)(1));
+fn read(disks: &[SimDisk], config: &Config) -> Salvage {
+    let mut salvage = Salvage::new(config);
     for disk in disks {
         let (mut log, found) = Log::open(disk.clone(), LogConfig::default()).unwrap();
-        salvage.read((&mut log, &found.damage), |_| true).unwrap();
+        salvage.read((&mut log, &found), |_| true).unwrap();
     }
+    salvage
+}
+
+/// How many keys `x` has, if that is said to be all.
+fn whole(disks: &[SimDisk], bug: Planted) -> Option<u64> {
+    let salvage = read(disks, &planted(bug)(1));
+    let it = salvage.group((X, TableKind::Memory), u64::MAX).unwrap();
+    it.is_whole.then(|| it.state.keys())
+}
+
+/// The keys of `x` in order, and whether more is known to be missing.
+fn salvaged(disks: &[SimDisk], bug: Planted) -> (Vec<String>, bool) {
+    let salvage = read(disks, &planted(bug)(1));
     let catalog = salvage.catalog().unwrap().unwrap().state;
     let (x, mut keys, mut breaks) = (catalog.get("x").unwrap(), Vec::new(), false);
     for partition in &x.partitions[..x.scheme.partitions() as usize] {
@@ -67,6 +79,7 @@ fn one_log_fills_the_holes_of_another() {
         assert_eq!(said(&disks[..1], Planted::NONE), "a ...");
         assert_eq!(said(&disks[1..], Planted::NONE), "a b c ...");
         assert_eq!(said(&disks, Planted::NONE), "a b c d e");
+        assert_eq!(whole(&disks, Planted::NONE), Some(5));
     }
 }
 
@@ -98,12 +111,15 @@ fn with_entry(disk: SimDisk, (term, index): (u64, u64)) -> (SimDisk, Vec<u8>) {
 }
 
 fn with_record(disk: SimDisk, record: &Record) -> (SimDisk, Vec<u8>) {
-    let bytes = wire::encode(record);
-    let (mut log, found) = Log::open(disk, LogConfig::default()).unwrap();
-    let mut batch = wire::Batch::new(found.next);
-    batch.push(X, |out| out.extend(&bytes));
+    let (mut log, _) = Log::open(disk, LogConfig::default()).unwrap();
+    append(&mut log, record);
+    (log.into_disk(), wire::encode(record))
+}
+
+fn append(log: &mut Log<SimDisk>, record: &Record) {
+    let mut batch = wire::Batch::new(log.next());
+    batch.push(protocol::Record::group(record), |out| wire::Wire::encode(record, out));
     log.append(&batch).and_then(|()| log.sync()).unwrap();
-    (log.into_disk(), bytes)
 }
 
 #[test]
@@ -192,11 +208,93 @@ fn and_so_is_a_group_that_is_out_of_step_with_the_catalog() {
     for [catalog, keys] in [[&before, &after], [&after, &before]] {
         let mut salvage = Salvage::new(&planted(Planted::NONE)(1));
         for (disk, of) in [(catalog, crate::CATALOG_GROUP), (keys, X)] {
-            let (mut log, _) = Log::open(disk.clone(), LogConfig::default()).unwrap();
-            salvage.read((&mut log, &[]), |group| group == of).unwrap();
+            let (mut log, found) = Log::open(disk.clone(), LogConfig::default()).unwrap();
+            salvage.read((&mut log, &found), |group| group == of).unwrap();
         }
         let catalog = salvage.catalog().unwrap().unwrap().state;
         let it = salvage.partition(&catalog, catalog.served_by(X).unwrap()).unwrap();
         assert_eq!(it.loss, Some(crate::Loss::OutOfStep));
     }
+}
+
+/// The third node has `a`, and is down; the others have `b` too.
+fn with_laggard() -> (Cluster, SimDisk) {
+    let mut cluster = with_x("TABLE memory", 1 << 20);
+    cluster.set_each(0, ["a"]);
+    cluster.crash(2);
+    cluster.pass(3_000);
+    cluster.set_each(0, ["b"]);
+    cluster.run(0, "SET other 1");
+    cluster.pass(1_000);
+    let laggard = cluster.copy_of(2);
+    (cluster, laggard)
+}
+
+#[test]
+fn a_state_is_whole_by_the_end_of_one_log_of_every_majority() {
+    let (cluster, laggard) = with_laggard();
+    let with = |disk| whole(&[laggard.clone(), disk], Planted::NONE);
+    assert_eq!(with(cluster.copy_of(0)), Some(2));
+    assert_eq!(with(laggard.clone()), None, "one folder, twice");
+    assert_eq!(with(flip(cluster.copy_of(0), b"x:b")), None);
+    let (longer, last) = with_entry(cluster.copy_of(0), (77, 77));
+    assert_eq!(with(flip(longer, &last)), None, "torn, or rotted");
+    let disowned = Record::Disowned { by: NodeId(2) };
+    assert_eq!(with(with_record(cluster.copy_of(0), &disowned).0), None);
+    let salvage = read(&[laggard, cluster.copy_of(0)], &planted(Planted::NONE)(1));
+    assert!(salvage.catalog().unwrap().unwrap().is_whole);
+}
+
+#[test]
+fn not_by_a_lost_replica_whose_damage_is_released() {
+    let (cluster, laggard) = with_laggard();
+    let (mut log, _) = Log::open(cluster.copy_of(0), LogConfig::default()).unwrap();
+    let lost = crate::message::Lost {
+        info: cluster.core(0).group(X).unwrap().info.clone(),
+        place: "gone".into(),
+    };
+    let identity = cluster.core(0).identity;
+    let base = Record::Base { identity, peers: vec![], replicas: vec![], lost: vec![lost] };
+    log.release(log.next());
+    append(&mut log, &base);
+    let disks = [laggard, log.into_disk()];
+    assert_eq!(whole(&disks, Planted::NONE), None);
+    assert_eq!(whole(&disks, Planted::one(Mutant::SalvageTrustsLost)), Some(1));
+}
+
+#[test]
+fn nor_by_a_log_that_another_knows_to_have_been_longer() {
+    let mut cluster = with_x("TABLE memory", 1 << 20);
+    cluster.set_each(0, ["a"]);
+    let older = cluster.copy_of(0);
+    cluster.run(0, "SET other 1");
+    cluster.pass(2_000);
+    cluster.crash(2);
+    cluster.pass(3_000);
+    cluster.set_each(0, ["b"]);
+    let disks = [older, cluster.copy_of(2)];
+    assert_eq!(whole(&disks, Planted::NONE), None);
+    assert_eq!(whole(&disks, Planted::one(Mutant::SalvageTrustsShort)), Some(1));
+}
+
+/// Once the first node may go on alone, the other two cannot speak for the group.
+#[test]
+fn nor_by_replicas_that_a_move_leaves_behind() {
+    let mut cluster = with_x("TABLE memory", 1 << 20);
+    cluster.set_each(0, ["a"]);
+    cluster.ask(0, "KEYSPACE MOVE x TO 1");
+    let mut is_found = false;
+    while (1..3).any(|n| cluster.core(n).group(X).is_some()) {
+        cluster.pass(1);
+        assert!(cluster.now() < 10_000, "{}", cluster.heard[0]);
+        if cluster.core(0).group(X).unwrap().raft.configuration().electors().len() == 1 {
+            let disks = [cluster.copy_of(1), cluster.copy_of(2)];
+            assert_eq!(whole(&disks, Planted::NONE), None);
+            is_found |= whole(&disks, Planted::one(Mutant::SalvageOldMembers)).is_some();
+        }
+    }
+    assert!(is_found);
+    cluster.set_each(0, ["b"]);
+    assert_eq!(whole(&[cluster.copy_of(1), cluster.copy_of(2)], Planted::NONE), None);
+    assert_eq!(whole(&[cluster.copy_of(0)], Planted::NONE), Some(2));
 }

@@ -71,7 +71,7 @@ impl User {
     }
 
     /// A line of ACL LIST: what SETUSER would need to make the user anew.
-    pub(crate) fn line(&self, name: &str) -> String {
+    pub fn line(&self, name: &str) -> String {
         let mut words = vec!["user".into(), name.into()];
         words.push(if self.enabled { "on" } else { "off" }.into());
         words.extend(self.open.then(|| "nopass".into()));

@@ -9,7 +9,7 @@ use super::slots::{self, Segment, Slots};
 use super::{Damage, Groups, Kept, Log, LogConfig, LogError, Recovery, Torn};
 use crate::Disk;
 use std::collections::VecDeque;
-use stdx::{Mutant, Position};
+use stdx::{Mutant, Planted, Position};
 
 /// A batch found, and its file.
 #[derive(Clone, Debug)]
@@ -54,6 +54,7 @@ struct Walk<'a> {
     last: Before,
     damage: Vec<Damage>,
     torn: Option<Torn>,
+    planted: Planted,
 }
 
 pub(super) fn open<D: Disk>(
@@ -70,7 +71,7 @@ pub(super) fn open<D: Disk>(
     if config.planted.is(Mutant::CountTorn) {
         items.iter_mut().for_each(|item| item.found.whole = true);
     }
-    let mut walk = Walk::new(&files, &items);
+    let mut walk = Walk::new(&files, &items, config.planted);
     for item in &items {
         if !walk.step(item) {
             break;
@@ -92,7 +93,7 @@ pub(super) fn open<D: Disk>(
 }
 
 impl<'a> Walk<'a> {
-    fn new(files: &'a [File], items: &[Item]) -> Walk<'a> {
+    fn new(files: &'a [File], items: &[Item], planted: Planted) -> Walk<'a> {
         let highest = |of: fn(&Header) -> Position| {
             items.iter().map(|item| of(item.header())).max().unwrap_or_default()
         };
@@ -110,6 +111,7 @@ impl<'a> Walk<'a> {
             last: Before::default(),
             damage: Vec::new(),
             torn: None,
+            planted,
         }
     }
 
@@ -141,7 +143,10 @@ impl<'a> Walk<'a> {
     /// If the newest damage is the batch before `item` and no more, its roster says whose it is.
     fn narrow(&mut self, item: &Item) {
         let before = item.header().before.first.max(self.start)..item.header().first;
-        if let Some(damage) = self.damage.last_mut().filter(|it| it.positions == before) {
+        let is_lax = self.planted.is(Mutant::RosterOfLastBatch);
+        let fits =
+            |it: &&mut Damage| it.positions == before || is_lax && it.positions.end == before.end;
+        if let Some(damage) = self.damage.last_mut().filter(fits) {
             damage.groups.roster = item.found.roster.clone();
         }
     }

@@ -10,6 +10,7 @@
 mod forgotten;
 mod reading;
 mod scan;
+mod writing;
 
 pub use forgotten::Forgotten;
 pub use scan::Scanned;
@@ -22,6 +23,7 @@ use scan::Seen;
 use std::collections::{BTreeSet, VecDeque};
 use stdx::{Bytes, Mutant, Planted};
 use wire::Wire;
+use writing::{Batch, Queue};
 
 /// What a key in memory costs beside its own bytes and its entry's.
 const OVERHEAD: u64 = 128;
@@ -29,6 +31,9 @@ const OVERHEAD: u64 = 128;
 const BATCH: u64 = 1 << 20;
 /// No more batches are sent while this much is on its way to the engine.
 const UNDER_WAY: u64 = 4 << 20;
+
+/// So many keys more than a scan needs are loaded, and an eighth: some may be removed meanwhile.
+const SPARE: usize = 16;
 
 /// So many places of the ring are looked at in one step, at most, to find the stale ones: more than a batch has keys.
 const SWEPT: usize = 2 * (BATCH / OVERHEAD) as usize;
@@ -52,7 +57,7 @@ struct Slot<E> {
     state: State,
     /// Asked for since the hand of the clock last passed.
     used: bool,
-    /// Names its place in the ring, while it is clean.
+    /// Names its place in the ring while it is clean, and in the queue while it is dirty.
     place: u64,
 }
 
@@ -78,13 +83,6 @@ impl Costs {
     }
 }
 
-/// A batch under way.
-#[derive(Clone, Debug)]
-struct Batch {
-    number: u64,
-    keys: Vec<Bytes>,
-}
-
 /// The table. A key must be in memory ([`CachedTable::want`]) before it is read or written.
 #[derive(Clone, Debug)]
 pub struct CachedTable<E> {
@@ -96,8 +94,9 @@ pub struct CachedTable<E> {
     bytes: u64,
     /// The engine holds nothing: what is not in memory does not exist.
     pristine: bool,
-    /// Dirty keys, oldest first.
-    queue: VecDeque<Bytes>,
+    /// How much it was last told to keep in memory.
+    limit: u64,
+    queue: Queue<E>,
     sent: VecDeque<Batch>,
     /// Clean keys, in the order in which the hand of the clock meets them (Corbató 1968). A place that its
     /// slot does not name is stale.
@@ -135,7 +134,8 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             len: 0,
             bytes: 0,
             pristine: true,
-            queue: VecDeque::new(),
+            limit: u64::MAX,
+            queue: Queue::new(),
             sent: VecDeque::new(),
             ring: VecDeque::new(),
             names: 0,
@@ -155,6 +155,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     /// What the engine is to do, in this order.
     pub fn take_asks(&mut self) -> Vec<Ask> {
+        self.pace();
         core::mem::take(&mut self.asks)
     }
 
@@ -183,16 +184,20 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         if there {
             return Ok(());
         }
-        if !needs.stretches.is_empty() {
-            self.send_all(); // What was removed would else be counted among the keys asked for.
-        }
+        // The engine would count keys that are removed, or bytes of values that are overwritten, and end too early.
+        let has_removals = self.queue.removals > 0 && !self.planted.is(Mutant::ScanBeforeRemovals);
+        let waits = needs.stretches.iter().any(|it| has_removals || it.values.is_some());
         let ticket = Ticket(self.name());
         self.loads.insert(ticket);
         let mut needs = needs.clone();
+        for stretch in needs.stretches.iter_mut().filter(|it| it.values.is_none()) {
+            stretch.count = stretch.count.saturating_add(SPARE + stretch.count / 8);
+        }
         let slots = &self.slots;
         let missing = |key: &Vec<u8>| slots.slot(hash_of(key), key).is_none();
         needs.keys.extend(ahead().into_iter().filter(missing));
-        self.asks.push(Ask::Load { table: self.id, ticket, needs });
+        let place = if waits { self.queue.end() } else { 0 };
+        self.ask_at(place, Ask::Load { table: self.id, ticket, needs });
         Err(ticket)
     }
 
@@ -245,22 +250,6 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         self.ring.push_back((Bytes::from(key), place));
     }
 
-    fn written(&mut self, batch: Batch) {
-        for key in batch.keys {
-            self.names += 1;
-            let place = self.names;
-            let Some(slot) = self.slots.get_mut(hash_of(&key), &key) else { continue };
-            if slot.state != State::Sent(batch.number) {
-                continue; // Overwritten since.
-            }
-            let cost = cost(key.len(), slot.entry.as_ref());
-            self.costs.sent -= cost;
-            self.costs.clean += cost;
-            (slot.state, slot.place) = (State::Clean, place);
-            self.ring.push_back((key, place));
-        }
-    }
-
     /// Looks a key up.
     pub fn get(&self, key: &[u8]) -> Lookup<&E> {
         match self.slots.slot(hash_of(key), key) {
@@ -300,11 +289,12 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         if let Some(entry) = &entry {
             self.count(&key, entry, true);
         }
-        let now = cost(key.len(), entry.as_ref());
-        let slot = Slot { entry, state: State::Dirty, used: true, place: 0 };
-        self.costs.dirty += now;
-        let before = self.slots.insert(hash_of(&key), &key, slot);
-        let queued = before.as_ref().is_some_and(|before| before.state == State::Dirty);
+        let hash = hash_of(&key);
+        let place = self.place_for(hash, &key);
+        self.queue.removals += usize::from(entry.is_none());
+        self.costs.dirty += cost(key.len(), entry.as_ref());
+        let before =
+            self.slots.insert(hash, &key, Slot { entry, state: State::Dirty, used: true, place });
         let before = before.and_then(|before| {
             *self.costs.of(before.state) -= cost(key.len(), before.entry.as_ref());
             before.entry
@@ -312,8 +302,8 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         if let Some(before) = &before {
             self.count(&key, before, false);
         }
-        if !queued {
-            self.queue.push_back(key);
+        if place == self.queue.end() {
+            self.queue.keys.push_back(key);
         }
         before
     }
@@ -351,6 +341,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     /// Removes everything. A frozen view stays as it is.
     pub fn clear(&mut self) {
+        self.hold_no_more();
         if !self.pristine {
             self.asks.push(Ask::Clear { table: self.id });
         }
@@ -371,17 +362,18 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     /// The step is over: forgets what was loaded by position, writes if much is dirty, and brings what is in
     /// memory below `limit` bytes as far as it is clean.
     pub fn trim(&mut self, limit: u64) {
+        self.limit = limit;
         self.seen.clear();
         self.sweep();
         if self.costs.all() <= limit && self.costs.dirty <= limit / 4 {
             return;
         }
         while self.costs.dirty > limit / 8 && self.costs.sent < UNDER_WAY {
-            self.send();
+            self.send(BATCH);
         }
         while self.costs.all() > limit {
             if self.planted.is(Mutant::EvictUnwritten)
-                && let Some(key) = self.queue.pop_front()
+                && let Some((key, _)) = self.queue.pop()
             {
                 self.forget(&key);
                 continue;
@@ -418,49 +410,23 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         *self.costs.of(slot.entry.state) -= cost(key.len(), slot.entry.entry.as_ref());
     }
 
-    /// Sends the oldest dirty keys as one batch.
-    fn send(&mut self) {
-        let number = self.name();
-        let (mut keys, mut entries, mut bytes) = (Vec::new(), Vec::new(), 0);
-        while bytes < BATCH
-            && let Some(key) = self.queue.pop_front()
-        {
-            let Some(slot) = self.slots.get_mut(hash_of(&key), &key) else { continue };
-            assert_eq!(slot.state, State::Dirty, "queued and not dirty");
-            slot.state = State::Sent(number);
-            let cost = cost(key.len(), slot.entry.as_ref());
-            self.costs.dirty -= cost;
-            self.costs.sent += cost;
-            bytes += cost;
-            let room = usize::try_from(cost).expect("it is in memory");
-            let encoded = slot.entry.as_ref().map(|entry| wire::encode_sized(entry, room));
-            entries.push((key.to_vec(), encoded));
-            keys.push(key);
-        }
-        if !entries.is_empty() {
-            self.pristine = false;
-            self.asks.push(Ask::Write { table: self.id, batch: number, entries });
-            self.sent.push_back(Batch { number, keys });
-        }
-    }
-
-    fn send_all(&mut self) {
-        while !self.queue.is_empty() {
-            self.send();
-        }
-    }
-
     /// Counts everything in memory again: deep, for tests.
     pub fn check(&self) {
         let mut costs = Costs::default();
-        let mut dirty = 0;
+        let mut removals = 0;
         for slot in self.slots.slots() {
             *costs.of(slot.entry.state) += cost(slot.key.len(), slot.entry.entry.as_ref());
-            dirty += usize::from(slot.entry.state == State::Dirty);
+            if slot.entry.state == State::Dirty {
+                assert!(self.queue.is_at(slot.entry.place, &slot.key), "a dirty key waits nowhere");
+                removals += usize::from(slot.entry.entry.is_none());
+            }
         }
+        let images = self.queue.images.iter().map(|(key, entry)| cost(key.len(), entry.as_ref()));
+        costs.dirty += images.sum::<u64>();
+        costs.sent += self.sent.iter().map(|batch| batch.images).sum::<u64>();
         assert_eq!(costs, self.costs, "bytes in memory were counted wrong");
         assert!(self.ring.len() <= 4 * self.slots.len() + SWEPT, "stale places pile up");
-        assert_eq!(dirty, self.queue.len(), "a dirty key waits nowhere, or twice");
+        assert_eq!(removals, self.queue.removals, "removals were counted wrong");
         assert!(!self.pristine || self.sent.is_empty(), "something is under way to nobody");
     }
 }

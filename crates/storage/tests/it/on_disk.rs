@@ -25,13 +25,14 @@ struct Rig {
     answers: VecDeque<Answer>,
     model: BTreeMap<(u64, Bytes), Vec<u8>>,
     loads: u64,
+    limit: u64,
 }
 
 impl Rig {
     fn new(planted: Planted) -> Rig {
         let engine = Engine::new(SimDisk::new(), config(planted)).unwrap();
         let (answers, model) = (VecDeque::new(), BTreeMap::new());
-        Rig { table: CachedTable::new(ID, planted), engine, answers, model, loads: 0 }
+        Rig { table: CachedTable::new(ID, planted), engine, answers, model, loads: 0, limit: LIMIT }
     }
 
     fn carry_out(&mut self) {
@@ -105,6 +106,15 @@ impl Rig {
         assert!(found.len() >= count.min(there), "a scan ended too early");
     }
 
+    /// Writes and removals of a few keys, faster than the engine.
+    fn burst(&mut self, prng: &mut Prng) {
+        for _ in 0..40 {
+            let key = Bytes::from(format!("key{}", prng.below(15)).as_bytes());
+            self.write(&key, prng.chance(3, 4).then(|| prng.next_u64().to_le_bytes().to_vec()));
+            self.table.check();
+        }
+    }
+
     fn step(&mut self, prng: &mut Prng) {
         let key = Bytes::from(format!("key{}", prng.below(200)).as_bytes());
         match prng.below(20) {
@@ -127,7 +137,7 @@ impl Rig {
         for _ in 0..prng.below(3) {
             self.hear();
         }
-        self.table.trim(LIMIT);
+        self.table.trim(self.limit);
         self.carry_out();
         self.table.check();
     }
@@ -137,7 +147,7 @@ fn random_commands(planted: Planted, seeds: core::ops::Range<u64>) -> u64 {
     let mut loads = 0;
     for seed in seeds {
         let mut prng = Prng::new(seed);
-        let mut rig = Rig::new(planted);
+        let mut rig = Rig { limit: LIMIT << (seed % 3 * 2), ..Rig::new(planted) };
         for step in 0..400 {
             let done = catch_unwind(AssertUnwindSafe(|| rig.step(&mut prng)));
             assert!(done.is_ok(), "seed {seed}, step {step}");
@@ -161,12 +171,19 @@ fn a_view_shows_what_was_frozen_whatever_comes_after() {
 fn frozen(planted: Planted, seeds: core::ops::Range<u64>) {
     for seed in seeds {
         let mut prng = Prng::new(seed);
-        let mut rig = Rig::new(planted);
+        let mut rig = Rig { limit: LIMIT << (seed % 4 * 2), ..Rig::new(planted) };
         for _ in 0..prng.below(300) {
             rig.step(&mut prng);
         }
+        for _ in 0..seed % 5 {
+            rig.table.freeze(); // Given up, perhaps before the engine has heard of it.
+            rig.table.chunk(1);
+            rig.burst(&mut prng);
+            rig.table.thaw();
+        }
         rig.table.freeze();
         let expected = rig.model.clone();
+        rig.burst(&mut prng);
         let mut found = BTreeMap::new();
         let max_bytes = prng.index(2_000) + 1;
         let between = 1 + seed % 3 * 10;
@@ -205,6 +222,58 @@ fn planted_bugs_are_found() {
     assert!(quiet(&|| _ = random_commands(one(Mutant::LoadBeforeOverwrite), 0..12)));
     assert!(quiet(&|| frozen(one(Mutant::FreezeSeesLater), 0..12)));
     assert!(quiet(&|| frozen(one(Mutant::ReplaceImage), 0..12)));
+    assert!(quiet(&|| frozen(one(Mutant::OverwriteBeforeFreeze), 0..12)));
+}
+
+/// Found by a review: SCAN, a long DEL and SCAN, applied in one step, ended the node.
+#[test]
+fn a_stretch_whose_keys_are_removed_is_loaded_once_more() {
+    let loads = |planted| {
+        let mut rig = Rig::new(planted);
+        (0..=255).for_each(|key| rig.write(&Bytes::from([key]), Some(vec![1])));
+        rig.table.trim(40_000);
+        rig.scan(0, 10);
+        let first: Vec<Bytes> = rig.model.keys().take(100).map(|(_, key)| key.clone()).collect();
+        first.iter().for_each(|key| rig.write(key, None));
+        let needs = Needs { keys: Vec::new(), stretches: vec![Stretch::outlines(0, 10)] };
+        (0..5).find(|_| {
+            while rig.hear() {}
+            rig.table.want(&needs, &mut Vec::new).is_ok()
+        })
+    };
+    assert_eq!(loads(Planted::NONE), Some(1));
+    assert_eq!(loads(Planted::one(Mutant::CountRemoved)), Some(0));
+    assert_eq!(loads(Planted::one(Mutant::ScanBeforeRemovals)), None);
+}
+
+/// On the real binary a write of a key that was not in memory waited for seconds whenever a snapshot began.
+#[test]
+fn a_load_waits_for_one_small_batch_however_much_a_view_or_a_scan_waits_for() {
+    let keys_before_a_load = |planted, begin: fn(&mut CachedTable<Vec<u8>>)| {
+        let mut rig = Rig::new(planted);
+        let key = |n: u32| Bytes::from(&n.to_le_bytes()[..]);
+        (0..5_000).for_each(|n| rig.write(&key(n), Some(vec![1; 1_000])));
+        rig.table.trim(1 << 20);
+        while rig.hear() {}
+        (0..5_000).for_each(|n| rig.write(&key(n), (n > 0).then(|| vec![2; 1_000])));
+        rig.table.trim(64 << 20);
+        begin(&mut rig.table);
+        let mut asks = rig.table.take_asks();
+        let cold = Needs { keys: vec![b"not there".to_vec()], stretches: Vec::new() };
+        rig.table.want(&cold, &mut Vec::new).unwrap_err();
+        asks.extend(rig.table.take_asks());
+        assert!(matches!(asks.last(), Some(Ask::Load { needs, .. }) if *needs == cold));
+        let keys = |ask: &Ask| if let Ask::Write { entries, .. } = ask { entries.len() } else { 0 };
+        asks.iter().map(keys).sum::<usize>()
+    };
+    let scan = |table: &mut CachedTable<Vec<u8>>| {
+        let needs = Needs { keys: Vec::new(), stretches: vec![Stretch::outlines(0, 10)] };
+        table.want(&needs, &mut Vec::new).unwrap_err();
+    };
+    for begin in [CachedTable::freeze, scan] {
+        assert!(keys_before_a_load(Planted::NONE, begin) < 250);
+        assert_eq!(keys_before_a_load(Planted::one(Mutant::FlushAtOnce), begin), 5_000);
+    }
 }
 
 /// Also the key that it goes on from, which random writes seldom meet.

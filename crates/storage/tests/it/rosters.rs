@@ -2,7 +2,8 @@
 
 use crate::support::{config, open};
 use sim::disk::{Fault, SimDisk};
-use storage::{Disk, Scrubbed};
+use stdx::{Mutant, Planted};
+use storage::{Disk, LogConfig, Scrubbed};
 use wire::Batch;
 
 const FILE: &str = "wal-000001";
@@ -25,9 +26,13 @@ fn append(disk: SimDisk, batches: &[&[u64]], len: usize) -> SimDisk {
 
 /// For each damage that flips in these bytes make, the tags below 200 that it covers.
 fn blamed(disk: &SimDisk, flips: &[u64]) -> Vec<Vec<u64>> {
+    blamed_with(disk, flips, Planted::NONE)
+}
+
+fn blamed_with(disk: &SimDisk, flips: &[u64], planted: Planted) -> Vec<Vec<u64>> {
     let mut disk = disk.clone();
     flips.iter().for_each(|byte| disk.inject(Fault::BitFlip { file: FILE.into(), bit: byte * 8 }));
-    let (_, recovery, _) = open(disk, config(SEGMENT)).unwrap();
+    let (_, recovery, _) = open(disk, LogConfig { planted, ..config(SEGMENT) }).unwrap();
     let tags = |it: &storage::Damage| (0..200).filter(|tag| it.groups.covers(*tag)).collect();
     recovery.damage.iter().map(tags).collect()
 }
@@ -43,6 +48,8 @@ fn whichever_byte_of_a_batch_is_wrong_the_next_names_its_groups() {
         }
         assert_eq!(blamed(&disk, &[512 + 120, 1024 + 120]), batches[1..3], "contents in a row");
         assert_eq!(blamed(&disk, &[512 + 40, 1024 + 40])[0].len(), 200, "headers: nobody knows");
+        let bug = Planted::one(Mutant::RosterOfLastBatch);
+        assert_eq!(blamed_with(&disk, &[512 + 40, 1024 + 40], bug), [[65, 66]]);
     }
 }
 

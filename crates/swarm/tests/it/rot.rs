@@ -6,7 +6,16 @@ use swarm::{Options, run_seed};
 
 #[test]
 fn damaged_replicas_are_replaced_amid_faults() {
-    hold(0..24, &["logs damaged", "nodes repaired", "salvaged states compared"], Options::rot);
+    hold(
+        0..24,
+        &[
+            "logs damaged",
+            "nodes repaired",
+            "salvaged states compared",
+            "salvaged whole from some disks",
+        ],
+        Options::rot,
+    );
 }
 
 #[test]

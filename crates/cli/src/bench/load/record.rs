@@ -191,7 +191,22 @@ impl Run {
             let (found, known) = (head.version, THIS_VERSION);
             return Err(format!("version {found}: this binary reads version {known}"));
         }
-        serde_json::from_str(text).map_err(|e| format!("{e}; {expected}"))
+        let run: Run = serde_json::from_str(text).map_err(|e| format!("{e}; {expected}"))?;
+        let sum = run.counts().try_fold(0, u64::checked_add);
+        sum.map(|_| run).ok_or(format!("its counts add up to more than 64 bits; {expected}"))
+    }
+
+    /// All that a report may add to another.
+    fn counts(&self) -> impl Iterator<Item = u64> {
+        let curves = self.kinds.iter().flat_map(|it| it.service.iter().chain([&it.latency]));
+        let errors =
+            self.kinds.iter().map(|it| it.errors).chain(self.seconds.iter().map(|it| it.errors));
+        curves
+            .flat_map(|curve| curve.0.iter().map(|(_, count)| *count))
+            .chain(errors.flat_map(|it| [it.answer, it.behind, it.no_quorum, it.unknown]))
+            .chain(self.kinds.iter().map(|it| it.nothing))
+            .chain(self.seconds.iter().flat_map(|it| [it.succeeded, it.dropped]))
+            .chain([self.late.dropped, self.late.left_at_the_end])
     }
 
     pub(crate) fn succeeded(&self) -> u64 {

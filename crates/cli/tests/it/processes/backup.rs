@@ -3,6 +3,7 @@
 use crate::cluster::{Cluster, Process};
 use crate::resp::{Client, text};
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use wire::resp::Reply;
 
@@ -299,21 +300,65 @@ fn a_keyspace_that_nobody_writes_is_backed_up_night_after_night() {
 
 /// A folder of that name was taken for the file.
 #[test]
-fn all_takes_odd_keyspaces_and_says_what_it_leaves_out() {
+fn all_takes_odd_keyspaces() {
     let (_guard, dir) = folder();
     let (mut old, long) = (Cluster::start(""), value(0));
     let mut client = old.client(1);
     assert_eq!(client.text("KEYSPACE CREATE MANIFEST"), "OK");
     assert_eq!(client.text(&format!("SET MANIFEST:long {long}")), "OK");
-    assert_eq!(client.text("ACL SETUSER shop on nopass"), "OK");
     let addr = old.client_address(1).to_string();
     let (done, said) = atoll(&["backup", "--addr", &addr, "--all", dir.to_str().expect("a path")]);
-    assert!(done && said.contains("has users") && !said.contains("has functions"), "{said}");
+    assert!(done, "{said}");
     old.terminate();
     let new = Cluster::start("");
     let (done, said) = restore(&new, 1, &dir, &[]);
     assert!(done, "{said}");
     assert_eq!(new.client(1).text("GET MANIFEST:long"), long);
+}
+
+/// A user whose line does not fall into its rules at the blanks, and a function; answers what GETUSER says.
+fn add_user_and_function(client: &mut Client) -> String {
+    let user =
+        ["ACL", "SETUSER", "shop", "on", ">secret", "%R~a*", "+get", "(~b) +set)", "(&c +publish)"];
+    let library = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)";
+    assert_eq!(text(&client.call(&user).expect("answered")), "OK");
+    assert_eq!(text(&client.call(&["FUNCTION", "LOAD", library]).expect("answered")), "lib");
+    client.text("ACL GETUSER shop")
+}
+
+fn has_user_and_function(client: &mut Client, shop: &str) {
+    assert_eq!(client.text("ACL GETUSER shop"), shop);
+    assert_eq!(client.text("FCALL seven 0"), "7");
+    assert_eq!(client.text("AUTH shop secret"), "OK");
+}
+
+#[test]
+fn users_and_functions_are_added_and_nothing_is_overwritten() {
+    let ((_guard, dir), mut old) = (folder(), Cluster::start(""));
+    let shop = add_user_and_function(&mut old.client(1));
+    assert_eq!(old.client(1).text("ACL SETUSER fired on nopass +@all"), "OK");
+    let (addr, into) = (old.client_address(1).to_string(), dir.to_str().expect("a path"));
+    let (done, said) = atoll(&["backup", "--addr", &addr, "--all", into]);
+    assert!(done, "{said}");
+    old.terminate();
+    let path = dir.join("_CLUSTER");
+    assert_eq!(path.metadata().expect("there").mode() & 0o077, 0);
+
+    let (new, whole) = (Cluster::start(""), std::fs::read_to_string(&path).expect("there"));
+    std::fs::write(&path, whole.replace("+get", "+del")).expect("writable");
+    for (done, said) in [atoll(&["backup", "verify", into]), restore(&new, 1, &dir, &[])] {
+        assert!(!done && said.contains("_CLUSTER offset"), "{said}");
+    }
+    std::fs::write(&path, whole).expect("writable");
+    assert!(restore(&new, 1, &dir, &["--keys-only"]).0);
+    assert!(!new.client(1).text("ACL USERS").contains("shop"));
+    assert_eq!(new.client(1).text("ACL SETUSER fired off"), "OK");
+    for _ in 0..2 {
+        let (done, said) = restore(&new, 1, &dir, &[]);
+        assert!(done && said.contains("fired: KEPT") && !said.contains("shop: KEPT"), "{said}");
+    }
+    assert!(new.client(1).text("AUTH fired any").starts_with("WRONGPASS"));
+    has_user_and_function(&mut new.client(1), &shop);
 }
 
 #[test]
@@ -326,6 +371,7 @@ fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
     let salvage = |more: &[&str]| atoll(&[&["salvage", "--config", config], more].concat());
     let mut client = old.client(1);
     assert_eq!(client.text("KEYSPACE CREATE account PARTITIONS 2"), "OK");
+    let shop = add_user_and_function(&mut client);
     old.kill(3); // So both others have all.
     for key in 0..KEYS {
         while client.text(&format!("SET account:{key} {}", value(key))) != "OK" {}
@@ -343,18 +389,21 @@ fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
         (path, bytes)
     });
 
-    let (done, said) = salvage(&["--keyspace", "account", into]);
+    let (done, said) = salvage(&[into]);
+    assert!(!done && said.contains("--minority"), "{said}");
+    let (done, said) = salvage(&["--minority", "--keyspace", "account", into]);
     assert!(!done && said.contains("breaks off") && !dir.join("account").exists(), "{said}");
     let (done, said) = salvage(&["--partial", &format!("{into}-partial")]);
-    assert!(done && said.contains("LOSS: account/"), "{said}");
+    assert!(done && said.contains("LOSS: account/") && said.contains("MAY BE MISSING"), "{said}");
     let (done, said) = salvage(&["--from", one, "--from", two, into]);
-    assert!(done && said.contains(&format!("keyspace account, {KEYS} keys")), "{said}");
+    assert!(done && said.contains(&format!("keyspace account, {KEYS} keys; with every")), "{said}");
     assert!(damaged.iter().all(|(path, bytes)| std::fs::read(path).expect("there") == *bytes));
 
     let mut new = Cluster::start("");
     let (done, said) = restore(&new, 1, &dir, &[]);
-    assert!(done, "{said}");
+    assert!(done && !said.contains("already"), "{said}");
     holds(&mut new.client(2));
+    has_user_and_function(&mut new.client(1), &shop);
     new.kill(3);
     let namesake = new.folder(3);
     let (done, said) =

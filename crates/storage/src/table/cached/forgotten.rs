@@ -38,7 +38,7 @@ impl<E> CachedTable<E> {
         if slots.len <= earlier.as_ref().map_or(0, |it| it.slots.len) {
             return earlier;
         }
-        let (queue, ring) = (take(&mut self.queue), take(&mut self.ring));
+        let (queue, ring) = (take(&mut self.queue.keys), take(&mut self.ring));
         Some(Box::new(Forgotten { slots, queue, ring }))
     }
 }

@@ -18,9 +18,9 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     /// Begins a consistent view of what the table holds now.
     pub fn freeze(&mut self) {
         assert!(self.reading.is_none(), "one frozen view at a time");
-        self.send_all();
+        self.queue.frozen = self.queue.end();
         let view = self.name();
-        self.asks.push(Ask::Freeze { table: self.id, view });
+        self.ask_at(self.queue.frozen, Ask::Freeze { table: self.id, view });
         self.reading = Some(Reading { view, asked: false, ready: None });
     }
 
@@ -34,6 +34,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub fn chunk(&mut self, max_bytes: usize) -> Lookup<Vec<(Vec<u8>, Vec<u8>)>> {
         let table = self.id;
         let reading = self.reading.as_mut().expect("a chunk of a view that was not frozen");
+        let ticket = Ticket(reading.view);
         match reading.ready.take() {
             Some(ended) if ended.is_empty() => {
                 reading.ready = Some(ended);
@@ -41,22 +42,22 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             }
             // The next is read while this one is on its way.
             Some(entries) => {
-                self.asks.push(Ask::Chunk { table, max_bytes });
+                self.ask_at(self.queue.frozen, Ask::Chunk { table, max_bytes });
                 return Lookup::Ready(Some(entries));
             }
             None if !reading.asked => {
                 reading.asked = true;
-                self.asks.push(Ask::Chunk { table, max_bytes });
+                self.ask_at(self.queue.frozen, Ask::Chunk { table, max_bytes });
             }
             None => {}
         }
-        Lookup::Missing(Ticket(reading.view))
+        Lookup::Missing(ticket)
     }
 
     /// Ends the frozen view, read to its end or not; nothing happens without one.
     pub fn thaw(&mut self) {
         if self.reading.take().is_some() {
-            self.asks.push(Ask::Thaw { table: self.id });
+            self.ask_at(self.queue.frozen, Ask::Thaw { table: self.id });
         }
     }
 }

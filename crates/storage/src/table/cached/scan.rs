@@ -3,6 +3,7 @@
 use super::{CachedTable, decoded};
 use crate::table::ask::{Stretch, Window};
 use crate::table::{Weigh, hash_of};
+use stdx::Mutant;
 use wire::Wire;
 
 /// How a step of a scan ended.
@@ -44,10 +45,28 @@ impl<E> Seen<E> {
 
 impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub(super) fn has_seen(&self, stretch: Stretch) -> bool {
+        let is_as_loaded = stretch.values.is_some() || self.planted.is(Mutant::CountRemoved);
+        let suffices = |seen: &Seen<E>| match seen.to {
+            None => true,
+            Some(_) if is_as_loaded => seen.asked.count >= stretch.count,
+            Some(_) => self.still_shows(seen, stretch.count),
+        };
         self.seen.iter().any(|seen| {
-            (seen.asked.from, seen.asked.values) == (stretch.from, stretch.values)
-                && (seen.asked.count >= stretch.count || seen.to.is_none())
+            (seen.asked.from, seen.asked.values) == (stretch.from, stretch.values) && suffices(seen)
         })
+    }
+
+    /// Whether so many keys are left of a stretch. It may have been loaded for an earlier entry of this step, or for a
+    /// read, while others removed keys.
+    fn still_shows(&self, seen: &Seen<E>, count: usize) -> bool {
+        let (mut shown, mut from) = (0, Some(seen.asked.from));
+        while shown < count
+            && let Some(hash) = from.and_then(|from| self.first_visible(from, Some(seen)))
+        {
+            self.visit(hash, Some(seen), &mut |_, _| shown += 1);
+            from = hash.checked_add(1);
+        }
+        shown >= count
     }
 
     /// Visits every key of the lowest hash that is at least `from`. Entries may be outlines.

@@ -64,6 +64,9 @@ fn another_file_or_version_is_refused() {
     );
     assert!(Run::from_json(&json.replacen("\"late\"", "\"early\"", 1)).is_err());
     assert!(Run::from_json(&json[..json.len() / 2]).is_err());
+    let mut huge = made_up(2, 10, 1);
+    huge.seconds[0].succeeded = u64::MAX;
+    assert!(Run::from_json(&huge.to_json()).unwrap_err().contains("more than 64 bits"));
 }
 
 #[test]

@@ -1,0 +1,132 @@
+//! `_CLUSTER`: users and functions, which belong to no keyspace. Written as a manifest is, but for its owner alone: it
+//! has the hashes of passwords.
+//!
+//! A restore only adds. A user or a library that the cluster has stays as it is; one that was deleted comes back.
+
+use super::manifest::{FORMAT, seal, unseal};
+use crate::client::{Client, Fields, text};
+use crate::whole::{sync_folder, write_secret};
+use crate::{Failure, out};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::Path;
+use wire::resp::Reply;
+
+/// No keyspace can have this name.
+pub(super) const NAME: &str = "_CLUSTER";
+
+/// What all keyspaces of a cluster have in common.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Common {
+    format: u32,
+    /// The rules of each, as ACL LIST says them.
+    users: BTreeMap<String, String>,
+    /// The code of each, in base 64.
+    libraries: BTreeMap<String, String>,
+}
+
+impl Common {
+    /// From the lines of ACL LIST, and name and code of each library.
+    pub(crate) fn new<'a>(
+        lines: impl Iterator<Item = String>,
+        libraries: impl IntoIterator<Item = (String, &'a [u8])>,
+    ) -> Result<Common, Failure> {
+        let user = |line: String| match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
+            ["user", name, rules] => Ok((name.to_owned(), rules.to_owned())),
+            _ => Err("a line of ACL LIST is not `user NAME RULES`"),
+        };
+        let users = lines.map(user).collect::<Result<_, _>>()?;
+        let libraries =
+            libraries.into_iter().map(|(name, code)| (name, BASE64_STANDARD.encode(code)));
+        Ok(Common { format: FORMAT, users, libraries: libraries.collect() })
+    }
+
+    /// As this node knows it.
+    pub(crate) fn of(client: &mut Client) -> Result<Common, Failure> {
+        let mut list = |words: &[&str]| match client.ask(words)? {
+            Reply::Array(all) => Ok(all),
+            _ => Err(format!("{}: expected an array", words.join(" "))),
+        };
+        let users = list(&["ACL", "LIST"])?;
+        let shown: Vec<Fields> =
+            list(&["FUNCTION", "LIST", "WITHCODE"])?.into_iter().map(Fields::of).collect();
+        let libraries =
+            shown.iter().map(|it| Ok((it.text("library_name")?, it.blob("library_code")?)));
+        Common::new(users.iter().map(text), libraries.collect::<Result<Vec<_>, Failure>>()?)
+    }
+
+    pub(crate) fn write(&self, dir: &Path) -> Result<(), Failure> {
+        write_secret(&dir.join(NAME), seal(self)?.as_bytes())?;
+        sync_folder(dir)?;
+        self.describe(dir);
+        Ok(())
+    }
+
+    /// None in the backup of a single keyspace, or of an older release.
+    pub(crate) fn read(dir: &Path) -> Result<Option<Common>, Failure> {
+        let path = dir.join(NAME);
+        match std::fs::read_to_string(&path) {
+            Ok(text) => unseal(&path.display().to_string(), &text).map(Some),
+            Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            Err(e) => Err(format!("{}: {e}", path.display())),
+        }
+    }
+
+    pub(crate) fn describe(&self, dir: &Path) {
+        let (path, users, libraries) = (dir.join(NAME), self.users.len(), self.libraries.len());
+        out::line(format_args!("{}: {users} users, {libraries} libraries", path.display()));
+    }
+
+    /// Adds what the cluster lacks. One that fails does not keep the others out.
+    pub(crate) fn restore(&self, client: &mut Client) -> Result<(), Failure> {
+        let there = Common::of(client)?;
+        let mut missing = add("library", (&self.libraries, &there.libraries), |_, code| {
+            let code = BASE64_STANDARD.decode(code).map_err(|e| format!("{NAME}: {e}"))?;
+            client.fields(&[b"FUNCTION", b"LOAD", &code]).map(|_| ())
+        });
+        missing.extend(add("user", (&self.users, &there.users), |name, rules| {
+            add_user(client, name, rules)
+        }));
+        if (self.is_open(), there.is_open()) == (Some(false), Some(true)) {
+            out::line(format_args!("THIS CLUSTER ASKS FOR NO PASSWORD; that of the backup did"));
+        }
+        if missing.is_empty() { Ok(()) } else { Err(missing.join("\n")) }
+    }
+
+    /// Whether clients need not log in. A salvage may not know.
+    fn is_open(&self) -> Option<bool> {
+        self.users.get("default").map(|rules| rules.starts_with("on nopass"))
+    }
+}
+
+/// Makes those of `all` that are not `there`; answers which have failed.
+fn add(
+    kind: &str,
+    (all, there): (&BTreeMap<String, String>, &BTreeMap<String, String>),
+    mut make: impl FnMut(&str, &str) -> Result<(), Failure>,
+) -> Vec<Failure> {
+    let mut missing = Vec::new();
+    for (name, value) in all.iter().filter(|(name, value)| there.get(*name) != Some(value)) {
+        if there.contains_key(name) {
+            out::line(format_args!("{kind} {name}: KEPT AS IT IS HERE; {NAME} has it otherwise"));
+        } else if let Err(why) = make(name, value) {
+            missing.push(format!("{kind} {name} is not restored: {why}"));
+        } else {
+            out::line(format_args!("{kind} {name} is restored"));
+        }
+    }
+    missing
+}
+
+fn add_user(client: &mut Client, name: &str, rules: &str) -> Result<(), Failure> {
+    if rules.contains(char::REPLACEMENT_CHARACTER) {
+        return Err("a pattern of it is not UTF-8, and would match other names".into());
+    }
+    // Each selector as one word: a pattern in it may end with a bracket.
+    let mut parts = rules.split(" (");
+    let own = parts.next().unwrap_or_default().split(' ');
+    let selectors: Vec<String> = parts.map(|rest| format!("({rest}")).collect();
+    let words = ["ACL", "SETUSER", name, "reset"].into_iter().chain(own);
+    client.ask(&words.chain(selectors.iter().map(String::as_str)).collect::<Vec<_>>()).map(|_| ())
+}
