@@ -24,6 +24,8 @@ use stdx::Planted;
 /// So long it waits for a keyspace without a word.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(10);
+/// So many bytes are synced at a time: a node's log on the same disk waits behind them.
+const UNSYNCED: u64 = 8 << 20;
 
 /// `atoll backup`
 #[derive(Debug, clap::Args)]
@@ -457,11 +459,18 @@ pub(crate) fn write(
     let path = dir.join(name);
     let failed = |e: std::io::Error| format!("{}: {e}", path.display());
     let file = named(dir).map_err(failed)?;
-    let mut writer =
-        chunks::Writer::new(BufWriter::with_capacity(1 << 20, file), kind).map_err(failed)?;
-    fill(&mut |chunk| writer.put(chunk).map(|()| writer.written.bytes).map_err(failed))?;
+    let buffer = BufWriter::with_capacity(1 << 20, file.as_file());
+    let (mut writer, mut synced) = (chunks::Writer::new(buffer, kind).map_err(failed)?, 0);
+    fill(&mut |chunk| {
+        writer.put(chunk).map_err(failed)?;
+        if writer.written.bytes >= synced + UNSYNCED {
+            file.as_file().sync_data().map_err(failed)?;
+            synced = writer.written.bytes;
+        }
+        Ok(writer.written.bytes)
+    })?;
     let (buffer, written) = writer.finish().map_err(failed)?;
-    let file = buffer.into_inner().map_err(|e| failed(e.into_error()))?;
+    buffer.into_inner().map_err(|e| failed(e.into_error()))?;
     file.as_file().sync_all().map_err(failed)?;
     file.persist(&path).map_err(|e| failed(e.error))?;
     Ok(written)

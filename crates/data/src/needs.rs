@@ -47,13 +47,25 @@ impl Db {
     /// what they are the needs of, at `now_ms`, does not miss. A load brings what `ahead` says as well.
     pub fn prepare(
         &mut self,
-        mut needs: Needs,
+        needs: Needs,
         now_ms: u64,
         ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), u64> {
+        let needs = self.padded(needs, now_ms, usize::MAX);
+        self.table.want(&needs, ahead).map_err(|Ticket(ticket)| ticket)
+    }
+
+    /// The same for a read, which may fall short, and has so many times. Of millions of keys that expire together few
+    /// lie in its way: it reckons with more of them each time.
+    pub fn prepare_read(&mut self, needs: Needs, now_ms: u64, shortfalls: u8) -> Result<(), u64> {
+        let needs = self.padded(needs, now_ms, 4_usize.saturating_pow(2 + u32::from(shortfalls)));
+        self.table.want(&needs, &mut Vec::new).map_err(|Ticket(ticket)| ticket)
+    }
+
+    fn padded(&self, mut needs: Needs, now_ms: u64, most_due: usize) -> Needs {
         // Of the keys that a scan meets, so many may be gone or due before it is executed; and the cursor it
         // answers is the next one's.
-        let due = if needs.stretches.is_empty() { 0 } else { self.due(now_ms) };
+        let due = if needs.stretches.is_empty() { 0 } else { self.due_upto(now_ms, most_due) };
         let passed = needs.keys.len() + due + 1;
         let len = self.len();
         let named = needs.keys.len();
@@ -68,7 +80,7 @@ impl Db {
             }
             true
         });
-        self.table.want(&needs, ahead).map_err(|Ticket(ticket)| ticket)
+        needs
     }
 
     /// A read met the end of what was loaded for it: it is to be loaded again.

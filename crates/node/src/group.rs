@@ -165,6 +165,8 @@ pub(crate) struct PendingRead {
     pub(crate) seed: Option<u64>,
     /// The load it waits for.
     pub(crate) loading: Option<u64>,
+    /// How often it has met the end of what was loaded.
+    pub(crate) shortfalls: u8,
     pub(crate) proof: Proof,
 }
 

@@ -293,18 +293,20 @@ impl Machine {
 
     /// Answers a confirmed read from the state as it is. `wall` is the leader's clock: a key that is due by it
     /// but not yet by the group's time has its expiry committed first. `level` is the feature level in force.
+    /// `shortfalls` is how often it has been [`NotYet::Short`].
     pub(crate) fn read(
         &mut self,
         wall: WallClock,
         seed: u64,
         level: u16,
         body: &Body,
+        shortfalls: u8,
     ) -> Result<Outcome, NotYet> {
         if let Some(epoch) = self.stale(body) {
             return Ok(Outcome::Stale(epoch));
         }
         let now_ms = self.time.max(wall).millis();
-        self.prepare_read(&body.operation, seed, now_ms).map_err(NotYet::Missing)?;
+        self.prepare_read(&body.operation, seed, now_ms, shortfalls).map_err(NotYet::Missing)?;
         let attempt =
             Attempt { epoch: body.epoch, name: seed, in_parts: level >= crate::level::PARTS };
         if let State::Keyspace(keys) = &mut self.state

@@ -105,7 +105,12 @@ impl Spool {
             return Some(from(next, self.open.clone()));
         };
         let needs = Needs { keys: vec![key(*last)], stretches: Vec::new() };
-        self.asks.push(Ask::Load { table: self.table, ticket: Ticket(next), needs });
+        self.asks.push(Ask::Load {
+            table: self.table,
+            ticket: Ticket(next),
+            needs,
+            ahead: Vec::new(),
+        });
         self.wanted.push_back((to, next));
         None
     }

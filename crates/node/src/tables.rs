@@ -122,13 +122,14 @@ impl Machine {
         operation: &Operation,
         seed: u64,
         now_ms: u64,
+        shortfalls: u8,
     ) -> Result<(), u64> {
         if self.keys().is_none_or(|keys| !keys.db.misses()) {
             return Ok(());
         }
         let needs = self.needs(operation, seed);
         let db = &mut self.keys_mut().expect("just seen").db;
-        db.prepare(needs, now_ms, &mut Vec::new)
+        db.prepare_read(needs, now_ms, shortfalls)
     }
 
     /// Makes resident what applying `proposal` looks at, or answers which load to wait for; that one brings

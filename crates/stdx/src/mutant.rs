@@ -359,6 +359,14 @@ pub enum Mutant {
     ScanBeforeRemovals,
     /// storage: a stretch counts as loaded though its keys were removed since.
     CountRemoved,
+    /// storage: a key is loaded as often as it is named, in memory or not.
+    LoadEachMention,
+    /// storage: a key is evicted while others of its operation are loaded.
+    EvictPinned,
+    /// storage: what is overwritten on its way to the engine makes room for more.
+    ForgetOverwrittenBatch,
+    /// storage: a table whose share of the cache has fallen takes no write until it fits.
+    ShrinkAtOnce,
     /// node: a transfer starts over because its view takes long to be read.
     TransferOutwaitsEngine,
     /// storage: damage to several batches is laid to the groups of the last one.

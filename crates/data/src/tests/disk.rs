@@ -244,3 +244,30 @@ fn commands_that_name_keys_need_them() {
         assert_eq!(command_keys(&args(line)).count(), keys);
     }
 }
+
+/// Each page once loaded as many keys as were due in the whole table.
+#[test]
+fn a_scan_loads_few_of_many_keys_that_are_due() {
+    let (mut far, mut near) = (Far::new(), Db::new(1 << 20));
+    for n in 0..10_000 {
+        let command = args(&format!("set k{n} v px {}", if n % 10 == 0 { 1_000 } else { 5 }));
+        execute(&mut far.db, at(1, n + 1), &command);
+        execute(&mut near, at(1, n + 1), &command);
+    }
+    while far.db.in_memory() > 0 {
+        far.db.trim(0);
+        far.hear();
+    }
+    let (scan, cx, mut loaded) = (args("scan 0"), at(100, 10_000), 0);
+    let reply = (0..10).find_map(|shortfalls| {
+        far.db.look_again();
+        far.db.prepare_read(far.needs(cx, &scan), cx.now_ms, shortfalls).unwrap_err();
+        let answer = far.engine.carry_out(far.db.take_asks().remove(0)).unwrap().unwrap();
+        let Answer::Loaded { windows, .. } = &answer else { panic!("{answer:?}") };
+        loaded += windows[0].keys.len();
+        far.db.answer(answer);
+        read(&far.db, cx, &scan).ok()
+    });
+    assert_eq!(reply, Some(read(&near, cx, &scan).unwrap()));
+    assert!(loaded < 1_000, "{loaded} keys for a page of ten");
+}

@@ -47,7 +47,16 @@ impl Node {
         let unproven = planted.is(Mutant::ReadAtFollower).then(|| group.machine.applied());
         let proof = unproven.map_or(Proof::Wanted { here }, Proof::Index);
         let came = now.mono;
-        let read = PendingRead { asker, body, came, wall: None, seed: None, loading: None, proof };
+        let read = PendingRead {
+            asker,
+            body,
+            came,
+            wall: None,
+            seed: None,
+            loading: None,
+            shortfalls: 0,
+            proof,
+        };
         group.reads.insert(context, read);
         if unproven.is_some() {
             return self.run_read(now, id, context, out);
@@ -149,7 +158,7 @@ impl Node {
         if let Operation::Survey { keyspace, slice } = &read.body.operation {
             // The disk is spared a sample that nobody would go by.
             if (slice.is_some() || self.config.sizes.is_too_large(group.machine.bytes()))
-                && let Err(ticket) = group.machine.prepare_read(&read.body.operation, seed, 0)
+                && let Err(ticket) = group.machine.prepare_read(&read.body.operation, seed, 0, 0)
             {
                 read.loading = Some(ticket);
                 return self.load(id, ticket, out);
@@ -172,7 +181,7 @@ impl Node {
             self.answer_read(now, id, asker, outcome, out);
             return;
         }
-        match group.machine.read(wall, seed, self.level, &read.body) {
+        match group.machine.read(wall, seed, self.level, &read.body, read.shortfalls) {
             Ok(outcome) => {
                 let read = group.reads.remove(&context).expect("just seen");
                 let outcome = group.attest(&read.body.operation, outcome);
@@ -184,6 +193,7 @@ impl Node {
                 self.load(id, ticket, out);
             }
             Err(NotYet::Short) => {
+                read.shortfalls = read.shortfalls.saturating_add(1);
                 if let Some(keys) = group.machine.keys_mut() {
                     keys.db.look_again();
                 }

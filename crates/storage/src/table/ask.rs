@@ -58,6 +58,8 @@ pub enum Ask {
         ticket: Ticket,
         /// What to look up.
         needs: Needs,
+        /// Keys that will be needed next, as far as the answer stays small.
+        ahead: Vec<Vec<u8>>,
     },
     /// Puts entries and removes keys, all or nothing. Answered by [`Answer::Written`].
     Write {

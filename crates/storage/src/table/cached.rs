@@ -8,6 +8,7 @@
 //! was loaded.
 
 mod forgotten;
+mod loading;
 mod reading;
 mod scan;
 mod writing;
@@ -15,28 +16,22 @@ mod writing;
 pub use forgotten::Forgotten;
 pub use scan::Scanned;
 
-use super::ask::{Answer, Ask, Needs, TableId};
+use super::ask::{Answer, Ask, TableId};
 use super::memory::Map;
 use super::{Lookup, Ticket, Weigh, hash_of};
+use loading::Loads;
 use reading::Reading;
 use scan::Seen;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use stdx::{Bytes, Mutant, Planted};
 use wire::Wire;
-use writing::{Batch, Queue};
+use writing::{Batch, Queue, UNDER_WAY};
 
 /// What a key in memory costs beside its own bytes and its entry's.
 const OVERHEAD: u64 = 128;
-/// A batch of writes ends once it has this many bytes.
-const BATCH: u64 = 1 << 20;
-/// No more batches are sent while this much is on its way to the engine.
-const UNDER_WAY: u64 = 4 << 20;
-
-/// So many keys more than a scan needs are loaded, and an eighth: some may be removed meanwhile.
-const SPARE: usize = 16;
 
 /// So many places of the ring are looked at in one step, at most, to find the stale ones: more than a batch has keys.
-const SWEPT: usize = 2 * (BATCH / OVERHEAD) as usize;
+const SWEPT: usize = 2 * (UNDER_WAY / OVERHEAD) as usize;
 
 /// Where a key in memory stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,6 +91,8 @@ pub struct CachedTable<E> {
     pristine: bool,
     /// How much it was last told to keep in memory.
     limit: u64,
+    /// So much more may be unwritten, because the limit has fallen: writers go on at half of the engine's speed.
+    grace: u64,
     queue: Queue<E>,
     sent: VecDeque<Batch>,
     /// Clean keys, in the order in which the hand of the clock meets them (Corbató 1968). A place that its
@@ -103,8 +100,7 @@ pub struct CachedTable<E> {
     ring: VecDeque<(Bytes, u64)>,
     /// Names tickets, batches, views and places.
     names: u64,
-    /// Loads whose answers count.
-    loads: BTreeSet<Ticket>,
+    loads: Loads,
     /// What was loaded by position, for the step that it was loaded for.
     seen: Vec<Seen<E>>,
     reading: Option<Reading>,
@@ -135,11 +131,12 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             bytes: 0,
             pristine: true,
             limit: u64::MAX,
+            grace: 0,
             queue: Queue::new(),
             sent: VecDeque::new(),
             ring: VecDeque::new(),
             names: 0,
-            loads: BTreeSet::new(),
+            loads: Loads::default(),
             seen: Vec::new(),
             reading: None,
             filled: None,
@@ -164,43 +161,6 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         self.names
     }
 
-    /// Whether all of `needs` is in memory; else it is asked for, as a whole, so that one answer is enough, and
-    /// with it the keys that `ahead` says will be needed next.
-    pub fn want(
-        &mut self,
-        needs: &Needs,
-        ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
-    ) -> Result<(), Ticket> {
-        if self.pristine {
-            return Ok(());
-        }
-        let mut there = needs.stretches.iter().all(|stretch| self.has_seen(*stretch));
-        for key in &needs.keys {
-            match self.slots.get_mut(hash_of(key), key) {
-                Some(slot) => slot.used = true,
-                None => there = false,
-            }
-        }
-        if there {
-            return Ok(());
-        }
-        // The engine would count keys that are removed, or bytes of values that are overwritten, and end too early.
-        let has_removals = self.queue.removals > 0 && !self.planted.is(Mutant::ScanBeforeRemovals);
-        let waits = needs.stretches.iter().any(|it| has_removals || it.values.is_some());
-        let ticket = Ticket(self.name());
-        self.loads.insert(ticket);
-        let mut needs = needs.clone();
-        for stretch in needs.stretches.iter_mut().filter(|it| it.values.is_none()) {
-            stretch.count = stretch.count.saturating_add(SPARE + stretch.count / 8);
-        }
-        let slots = &self.slots;
-        let missing = |key: &Vec<u8>| slots.slot(hash_of(key), key).is_none();
-        needs.keys.extend(ahead().into_iter().filter(missing));
-        let place = if waits { self.queue.end() } else { 0 };
-        self.ask_at(place, Ask::Load { table: self.id, ticket, needs });
-        Err(ticket)
-    }
-
     /// Forgets what was loaded by position, so that it is asked for again.
     pub fn look_again(&mut self) {
         self.seen.clear();
@@ -211,11 +171,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         assert_eq!(answer.table(), self.id, "an answer for another table");
         match answer {
             Answer::Loaded { ticket, entries, windows, .. } => {
-                // Not what was asked for before the table was cleared.
-                if self.loads.remove(&ticket) {
-                    entries.into_iter().for_each(|(key, entry)| self.bring(&key, entry.as_deref()));
-                    self.seen.extend(windows.into_iter().map(Seen::of));
-                }
+                self.loaded(ticket, entries, windows);
                 Some(ticket)
             }
             Answer::Written { batch, .. } => {
@@ -231,23 +187,6 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
                 Some(Ticket(view))
             }
         }
-    }
-
-    /// A loaded key; what is in memory goes before it (module).
-    fn bring(&mut self, key: &[u8], encoded: Option<&[u8]>) {
-        let hash = hash_of(key);
-        let stale = self.planted.is(Mutant::LoadBeforeOverwrite);
-        if self.slots.slot(hash, key).is_some() && !stale {
-            return;
-        }
-        let entry = encoded.map(decoded::<E>);
-        let place = self.name();
-        self.costs.clean += cost(key.len(), entry.as_ref());
-        let slot = Slot { entry, state: State::Clean, used: true, place };
-        if let Some(before) = self.slots.insert(hash, key, slot) {
-            *self.costs.of(before.state) -= cost(key.len(), before.entry.as_ref());
-        }
-        self.ring.push_back((Bytes::from(key), place));
     }
 
     /// Looks a key up.
@@ -356,20 +295,25 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     /// More is dirty or under way than `limit`: whoever writes should wait for an answer.
     pub fn is_behind(&self, limit: u64) -> bool {
-        self.costs.dirty + self.costs.sent > limit && !self.sent.is_empty()
+        self.costs.dirty + self.costs.sent > limit.saturating_add(self.grace)
+            && !self.sent.is_empty()
     }
 
     /// The step is over: forgets what was loaded by position, writes if much is dirty, and brings what is in
     /// memory below `limit` bytes as far as it is clean.
     pub fn trim(&mut self, limit: u64) {
+        if limit != self.limit && self.limit < u64::MAX && !self.planted.is(Mutant::ShrinkAtOnce) {
+            let needed = (self.costs.dirty + self.costs.sent).saturating_sub(limit / 2);
+            self.grace = needed.min(self.limit.saturating_add(self.grace).saturating_sub(limit));
+        }
         self.limit = limit;
         self.seen.clear();
         self.sweep();
         if self.costs.all() <= limit && self.costs.dirty <= limit / 4 {
             return;
         }
-        while self.costs.dirty > limit / 8 && self.costs.sent < UNDER_WAY {
-            self.send(BATCH);
+        while self.costs.dirty > limit / 8 && self.has_room() {
+            self.send(self.window() / 2);
         }
         while self.costs.all() > limit {
             if self.planted.is(Mutant::EvictUnwritten)
@@ -382,6 +326,9 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             let Some(slot) = self.slots.get_mut(hash_of(&key), &key) else { continue };
             if slot.state != State::Clean || slot.place != place {
                 continue; // It has another place, or none.
+            }
+            if self.loads.spares(&key) && !self.planted.is(Mutant::EvictPinned) {
+                continue;
             }
             if core::mem::take(&mut slot.used) {
                 self.ring.push_back((key, place));

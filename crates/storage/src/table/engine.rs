@@ -24,6 +24,8 @@ const ENTRIES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("entries
 const HASH: usize = size_of::<u64>();
 /// Files of tables are called so, and a number.
 const PREFIX: &str = "table-";
+/// An answer of so many bytes takes no key that is not needed yet.
+const BYTES_AHEAD: usize = 2 << 20;
 
 /// Why an engine can do no more: the node stops, as it does when its log fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,8 +125,8 @@ impl<D: Disk + Send + 'static> Engine<D> {
     /// Does what is asked. After an error the engine is used no more.
     pub fn carry_out(&mut self, ask: Ask) -> Result<Option<Answer>, EngineError> {
         match ask {
-            Ask::Load { table, ticket, needs } => {
-                let (entries, windows) = self.load(table, &needs)?;
+            Ask::Load { table, ticket, needs, ahead } => {
+                let (entries, windows) = self.load(table, needs, ahead)?;
                 return Ok(Some(Answer::Loaded { table, ticket, entries, windows }));
             }
             Ask::Write { table, batch, entries } => {
@@ -184,16 +186,21 @@ impl<D: Disk + Send + 'static> Engine<D> {
     fn load(
         &mut self,
         table: TableId,
-        needs: &Needs,
+        needs: Needs,
+        ahead: Vec<Vec<u8>>,
     ) -> Result<(Vec<(Vec<u8>, Option<Vec<u8>>)>, Vec<Window>), EngineError> {
         let outline = self.config.outline;
         let held = &self.held(table)?.store;
         let entries = held.database.begin_read()?.open_table(ENTRIES)?;
-        let mut found = Vec::with_capacity(needs.keys.len());
-        for key in &needs.keys {
-            let place = place(hash_of(key), key);
-            let stored = entries.get(place.as_slice())?;
-            found.push((key.clone(), stored.map(|stored| stored.value().to_vec())));
+        let (needed, mut bytes) = (needs.keys.len(), 0);
+        let mut found = Vec::with_capacity(needed + ahead.len());
+        for key in needs.keys.into_iter().chain(ahead) {
+            if found.len() >= needed && bytes >= BYTES_AHEAD {
+                break;
+            }
+            let stored = entries.get(place(hash_of(&key), &key).as_slice())?;
+            bytes += stored.as_ref().map_or(0, |it| it.value().len());
+            found.push((key, stored.map(|it| it.value().to_vec())));
         }
         let mut windows = Vec::with_capacity(needs.stretches.len());
         for stretch in &needs.stretches {

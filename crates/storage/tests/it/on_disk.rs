@@ -1,5 +1,7 @@
 //! A table on disk, its cache and its engine, against a model; and the bugs that this finds.
 
+mod bounds;
+
 use sim::SimDisk;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -52,13 +54,13 @@ impl Rig {
     }
 
     fn want(&mut self, needs: &Needs) {
-        for _ in 0..1_000 {
-            if self.table.want(needs, &mut Vec::new).is_ok() {
-                return;
-            }
+        for _ in 0..3 {
+            let Err(ticket) = self.table.want(needs, &mut Vec::new) else { return };
             // Until the answer to this load: what came before it is heard as well.
             self.carry_out();
-            while self.table.want(needs, &mut Vec::new).is_err() && self.hear() {}
+            while self.table.answer(self.answers.pop_front().unwrap()) != Some(ticket) {
+                self.carry_out();
+            }
         }
         panic!("never loaded");
     }
@@ -106,6 +108,16 @@ impl Rig {
         assert!(found.len() >= count.min(there), "a scan ended too early");
     }
 
+    /// A stretch that was loaded in vain, since it has only this key: its next load is held.
+    fn emptied(&mut self, key: &Bytes) -> Needs {
+        self.write(key, None);
+        let stretches = vec![Stretch { from: hash_of(key), count: 1, values: Some(1) }];
+        let needs = Needs { keys: Vec::new(), stretches };
+        self.table.want(&needs, &mut Vec::new).unwrap_err();
+        assert!(self.hear() && !self.hear(), "the first try waits for no write");
+        needs
+    }
+
     /// Writes and removals of a few keys, faster than the engine.
     fn burst(&mut self, prng: &mut Prng) {
         for _ in 0..40 {
@@ -117,6 +129,14 @@ impl Rig {
 
     fn step(&mut self, prng: &mut Prng) {
         let key = Bytes::from(format!("key{}", prng.below(200)).as_bytes());
+        if prng.chance(1, 4) {
+            // Others wait for their loads meanwhile, and the key may come twice.
+            let mut named = || format!("key{}", prng.below(200)).into_bytes();
+            let needs = Needs { keys: vec![named(), named()], stretches: Vec::new() };
+            _ = self.table.want(&needs, &mut || vec![key.to_vec()]);
+            _ = self.table.want(&Needs { keys: vec![key.to_vec()], ..needs }, &mut Vec::new);
+            self.hear();
+        }
         match prng.below(20) {
             0..=7 => {
                 let len = prng.index(300);
@@ -249,15 +269,12 @@ fn a_stretch_whose_keys_are_removed_is_loaded_once_more() {
 /// On the real binary a write of a key that was not in memory waited for seconds whenever a snapshot began.
 #[test]
 fn a_load_waits_for_one_small_batch_however_much_a_view_or_a_scan_waits_for() {
-    let keys_before_a_load = |planted, begin: fn(&mut CachedTable<Vec<u8>>)| {
-        let mut rig = Rig::new(planted);
+    let keys_before_a_load = |planted, begin: fn(&mut Rig)| {
+        let mut rig = Rig::cold(planted, 5_000, 1);
         let key = |n: u32| Bytes::from(&n.to_le_bytes()[..]);
-        (0..5_000).for_each(|n| rig.write(&key(n), Some(vec![1; 1_000])));
-        rig.table.trim(1 << 20);
-        while rig.hear() {}
         (0..5_000).for_each(|n| rig.write(&key(n), (n > 0).then(|| vec![2; 1_000])));
         rig.table.trim(64 << 20);
-        begin(&mut rig.table);
+        begin(&mut rig);
         let mut asks = rig.table.take_asks();
         let cold = Needs { keys: vec![b"not there".to_vec()], stretches: Vec::new() };
         rig.table.want(&cold, &mut Vec::new).unwrap_err();
@@ -266,11 +283,11 @@ fn a_load_waits_for_one_small_batch_however_much_a_view_or_a_scan_waits_for() {
         let keys = |ask: &Ask| if let Ask::Write { entries, .. } = ask { entries.len() } else { 0 };
         asks.iter().map(keys).sum::<usize>()
     };
-    let scan = |table: &mut CachedTable<Vec<u8>>| {
-        let needs = Needs { keys: Vec::new(), stretches: vec![Stretch::outlines(0, 10)] };
-        table.want(&needs, &mut Vec::new).unwrap_err();
+    let scan = |rig: &mut Rig| {
+        let needs = rig.emptied(&Bytes::from([0; 4]));
+        rig.table.want(&needs, &mut Vec::new).unwrap_err();
     };
-    for begin in [CachedTable::freeze, scan] {
+    for begin in [|rig: &mut Rig| rig.table.freeze(), scan] {
         assert!(keys_before_a_load(Planted::NONE, begin) < 250);
         assert_eq!(keys_before_a_load(Planted::one(Mutant::FlushAtOnce), begin), 5_000);
     }
@@ -361,7 +378,8 @@ fn a_start_removes_what_was_left() {
 fn a_damaged_file_is_never_served() {
     let keys: Vec<Vec<u8>> = (0..20).map(|i| format!("k{i}").into_bytes()).collect();
     let entry = |key: &[u8]| wire::encode(&[key; 700].concat());
-    let needs = Needs { keys: keys.clone(), stretches: Vec::new() };
+    // Not all, so that some damage lies where nobody reads.
+    let needs = Needs { keys: keys[..16].to_vec(), stretches: Vec::new() };
     let (mut stopped, mut served) = (0, 0);
     for seed in 0..400 {
         let mut prng = Prng::new(seed);
@@ -382,6 +400,7 @@ fn a_damaged_file_is_never_served() {
                 table: ID,
                 ticket: storage::Ticket(1),
                 needs: needs.clone(),
+                ahead: Vec::new(),
             })
         };
         match catch_unwind(AssertUnwindSafe(load)) {

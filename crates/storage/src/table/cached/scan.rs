@@ -45,15 +45,22 @@ impl<E> Seen<E> {
 
 impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub(super) fn has_seen(&self, stretch: Stretch) -> bool {
-        let is_as_loaded = stretch.values.is_some() || self.planted.is(Mutant::CountRemoved);
+        // With values, a step ends wherever the load has.
+        let count = if stretch.values.is_some() { 1 } else { stretch.count };
         let suffices = |seen: &Seen<E>| match seen.to {
             None => true,
-            Some(_) if is_as_loaded => seen.asked.count >= stretch.count,
-            Some(_) => self.still_shows(seen, stretch.count),
+            Some(_) if self.planted.is(Mutant::CountRemoved) => seen.asked.count >= stretch.count,
+            Some(_) => self.still_shows(seen, count),
         };
         self.seen.iter().any(|seen| {
             (seen.asked.from, seen.asked.values) == (stretch.from, stretch.values) && suffices(seen)
         })
+    }
+
+    /// Whether one of them was loaded for this step, and is too short.
+    pub(super) fn has_tried(&self, stretches: &[Stretch]) -> bool {
+        let was_loaded = |it: &&Stretch| self.seen.iter().any(|seen| seen.asked.from == it.from);
+        stretches.iter().filter(was_loaded).any(|it| !self.has_seen(*it))
     }
 
     /// Whether so many keys are left of a stretch. It may have been loaded for an earlier entry of this step, or for a
@@ -119,18 +126,19 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         }
     }
 
+    /// In order of keys: replicas have different ones in memory, and must answer alike.
     fn visit(&self, hash: u64, seen: Option<&Seen<E>>, each: &mut dyn FnMut(&[u8], &E)) {
-        let resident = self.slots.at(hash);
         let stored = seen.map_or(&[][..], |seen| seen.from(hash));
-        for (_, key, entry) in stored.iter().take_while(|(at, ..)| *at == hash) {
-            if resident.iter().all(|slot| *slot.key != **key) {
+        let mut stored = stored.iter().take_while(|(at, ..)| *at == hash).peekable();
+        for slot in self.slots.at(hash) {
+            while let Some((_, key, entry)) = stored.next_if(|(_, key, _)| **key < *slot.key) {
                 each(key, entry);
             }
-        }
-        for slot in resident {
+            stored.next_if(|(_, key, _)| **key == *slot.key);
             if let Some(entry) = &slot.entry.entry {
                 each(&slot.key, entry);
             }
         }
+        stored.for_each(|(_, key, entry)| each(key, entry));
     }
 }

@@ -9,12 +9,17 @@
 //! - Nothing that was written after a freeze leaves before it: a key that is overwritten meanwhile leaves a
 //!   before-image, and queues anew.
 
-use super::{BATCH, CachedTable, State, UNDER_WAY, cost};
+use super::{CachedTable, State, cost};
 use crate::table::ask::Ask;
 use crate::table::{Weigh, hash_of};
 use std::collections::VecDeque;
 use stdx::{Bytes, Mutant};
 use wire::Wire;
+
+/// No table sends more while this much is on its way to the engine: each load waits behind it.
+pub(super) const UNDER_WAY: u64 = 1 << 20;
+/// Below this, commits would cost more than their keys.
+const LEAST_UNDER_WAY: u64 = 32 << 10;
 
 /// What waits to be sent.
 #[derive(Clone, Debug)]
@@ -65,11 +70,24 @@ impl<E> Queue<E> {
 pub(super) struct Batch {
     pub(super) number: u64,
     keys: Vec<Bytes>,
+    bytes: u64,
     /// What its before-images cost.
     pub(super) images: u64,
 }
 
 impl<E: Clone + Weigh + Wire> CachedTable<E> {
+    /// How much it may have on the way. All tables of a node have one engine, and share it as they do the cache.
+    pub(super) fn window(&self) -> u64 {
+        (self.limit / 256).clamp(LEAST_UNDER_WAY, UNDER_WAY)
+    }
+
+    /// What was overwritten since it left is still on its way.
+    pub(super) fn has_room(&self) -> bool {
+        let sent = self.sent.iter().map(|batch| batch.bytes).sum();
+        let forgets = self.planted.is(Mutant::ForgetOverwrittenBatch);
+        (if forgets { self.costs.sent } else { sent }) < self.window()
+    }
+
     /// A key is about to be written: the place that it has in the queue, or else the end.
     pub(super) fn place_for(&mut self, hash: u64, key: &Bytes) -> u64 {
         let slot = self.slots.slot(hash, key).map(|slot| &slot.entry);
@@ -106,8 +124,8 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub(super) fn pace(&mut self) {
         let at_once = self.planted.is(Mutant::FlushAtOnce);
         while !self.queue.held.is_empty() && (self.sent.is_empty() || at_once) {
-            let grown = self.costs.dirty.saturating_sub(self.queue.paced).min(UNDER_WAY);
-            self.send(grown + (self.limit / 16).clamp(1, BATCH / 4));
+            let grown = self.costs.dirty.saturating_sub(self.queue.paced).min(4 * self.window());
+            self.send(grown + (self.limit / 16).clamp(1, self.window() / 4));
             self.queue.paced = self.costs.dirty;
         }
     }
@@ -115,14 +133,14 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     /// The table is about to be cleared: only a view still needs what stands before it.
     pub(super) fn hold_no_more(&mut self) {
         while self.reading.is_some() && self.queue.first < self.queue.frozen {
-            self.send(BATCH);
+            self.send(UNDER_WAY);
         }
         self.asks.extend(self.queue.held.drain(..).map(|(_, ask)| ask));
     }
 
     /// Sends the oldest as one batch of about `most` bytes, or up to an ask that is held, and then that too.
     pub(super) fn send(&mut self, most: u64) {
-        let mut batch = Batch { number: self.name(), keys: Vec::new(), images: 0 };
+        let mut batch = Batch { number: self.name(), keys: Vec::new(), bytes: 0, images: 0 };
         let (mut entries, mut bytes) = (Vec::new(), 0);
         let mut add = |key: &[u8], entry: Option<&E>| {
             let cost = cost(key.len(), entry);
@@ -148,6 +166,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
                 batch.keys.push(key);
             }
         }
+        batch.bytes = bytes;
         self.costs.dirty -= bytes;
         self.costs.sent += bytes;
         if !entries.is_empty() {
@@ -160,6 +179,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     pub(super) fn written(&mut self, batch: Batch) {
         self.costs.sent -= batch.images;
+        self.grace = self.grace.saturating_sub(batch.bytes / 2);
         for key in batch.keys {
             let place = self.name();
             let Some(slot) = self.slots.get_mut(hash_of(&key), &key) else { continue };
