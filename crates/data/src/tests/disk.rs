@@ -258,7 +258,8 @@ fn a_scan_loads_few_of_many_keys_that_are_due() {
         far.db.trim(0);
         far.hear();
     }
-    let (scan, cx, mut loaded) = (args("scan 0"), at(100, 10_000), 0);
+    let cx = Context { committed_ms: 100, ..at(100, 10_000) };
+    let (scan, mut loaded) = (args("scan 0"), 0);
     let reply = (0..10).find_map(|shortfalls| {
         far.db.look_again();
         far.db.prepare_read(far.needs(cx, &scan), cx.now_ms, shortfalls).unwrap_err();
