@@ -17,31 +17,31 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::TruncateCommitted, 1),
     (Mutant::OvertakeSync, 0),
     (Mutant::NowBeforeBatch, 1),
-    (Mutant::NoQuorumOnTimeout, 28),
+    (Mutant::NoQuorumOnTimeout, 0),
     (Mutant::ForgetSessions, 1),
-    (Mutant::SnapshotWithoutSessions, 0),
+    (Mutant::SnapshotWithoutSessions, 1),
     (Mutant::ReadBeforeApply, 2),
     (Mutant::ReadAtFollower, 0),
     (Mutant::ReleaseEarly, 0),
     (Mutant::ReadAfterStepDown, 13),
     (Mutant::ReadBeforeExpiry, 1),
-    (Mutant::InstallPart, 10),
+    (Mutant::InstallPart, 2),
     (Mutant::AnswerOfEarlierLife, 0),
     (Mutant::SameLife, 0),
     (Mutant::HearRestored, 0),
-    (Mutant::RaiseEarly, 6),
-    (Mutant::ForgetLastRecord, 2),
-    (Mutant::CountTorn, 0),
+    (Mutant::RaiseEarly, 7),
+    (Mutant::ForgetLastRecord, 1),
+    (Mutant::CountTorn, 15),
     (Mutant::SkipSettle, 8),
     (Mutant::SkipFolderSync, 1),
     (Mutant::SkipFence, 15),
     (Mutant::TrustMessages, 0),
     (Mutant::TrustSeals, 0),
-    (Mutant::JoinAsFounder, 9),
+    (Mutant::JoinAsFounder, 19),
     (Mutant::ForgetTombstone, 3),
     (Mutant::MovedTooSoon, 6),
     (Mutant::RetryAstray, 3),
-    (Mutant::NoDetour, 0),
+    (Mutant::NoDetour, 4),
 ];
 
 /// Whether keyspaces must move for a bug to show.
@@ -127,8 +127,8 @@ fn without_faults_no_mutant_shows() {
 #[test]
 fn bugs_of_tables_on_disk_are_found() {
     crate::quiet();
-    for mutant in [Mutant::LoadBeforeOverwrite, Mutant::FreezeSeesLater] {
-        let found = search(mutant, 0..SEEDS);
+    for (mutant, seed) in [(Mutant::LoadBeforeOverwrite, 157), (Mutant::FreezeSeesLater, 20)] {
+        let found = search(mutant, seed..SEEDS).or_else(|| search(mutant, 0..seed));
         assert!(found.is_some(), "{mutant:?} hides in all of {SEEDS} seeds");
         println!("{mutant:?}: found by seed {found:?}");
     }
