@@ -172,5 +172,42 @@ fn keys_of_one_hash_are_scanned_in_one_order_whichever_are_in_memory() {
         rig.scan(0, 5);
         rig.write(&twin(2), None);
         rig.scan(0, 5);
+        rig.evict();
+        rig.write(&twin(2), Some(vec![9])); // Between those that the engine has.
+        rig.scan(0, 5);
     }
+}
+
+/// As when keyspaces are declared and dropped in turn, under writers that outrun the engine.
+#[test]
+fn a_share_that_falls_and_rises_allows_no_more_than_the_largest_and_in_the_end_the_last() {
+    const SHARE: u64 = 256 << 10;
+    let mut rig = Rig::new(Planted::NONE);
+    let mut keys: Vec<Bytes> = (0..10_000).map(key).collect();
+    keys.sort_by_key(|key| core::cmp::Reverse(hash_of(key)));
+    let mut fill = |table: &mut CachedTable<Vec<u8>>, limit| {
+        table.trim(limit);
+        while !table.is_behind(limit) {
+            assert!(table.append(keys.pop().unwrap(), vec![1; 1_000]));
+            table.trim(limit);
+        }
+        table.in_memory()
+    };
+    for limit in [4 * SHARE, SHARE].repeat(4) {
+        assert!(fill(&mut rig.table, limit) < 4 * SHARE + 2_000);
+    }
+    for _ in 0..120 {
+        rig.hear();
+        fill(&mut rig.table, SHARE);
+    }
+    assert!(rig.table.in_memory() < SHARE + 2_000);
+}
+
+#[test]
+fn a_load_that_is_answered_after_a_clearing_brings_no_key_back() {
+    let mut rig = Rig::cold(Planted::NONE, 1, 10);
+    rig.table.want(&named([0]), &mut Vec::new).unwrap_err();
+    rig.table.clear();
+    while rig.hear() {}
+    assert_eq!(rig.table.get(&key(0)).ready(), None);
 }
