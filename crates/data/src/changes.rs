@@ -1,14 +1,23 @@
 //! Which keys have changed since somebody began to copy them. No part of the state: another replica knows nothing of
 //! it, nor does this one after a start or a snapshot, and then the copy begins anew.
 //!
+//! Invariant: a key of the slice is at the receiver as it is here, or on its way there, or remembered, or where the
+//! first pass has not come yet. Pieces of changes may go between those of the first pass.
+//!
 //! A collection that is longer than a piece is left out of the first pass and owed. It goes among the changes, a part a
 //! piece, as it was at its first part; if it changes after that, it goes again.
 
+mod backlog;
+
+pub use backlog::Lag;
+
 use crate::db::{Db, encode};
 use crate::entry::Entry;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
+use backlog::Backlog;
+use placement::{Slice, own};
 use stdx::{Bytes, Mutant};
-use storage::Weigh;
+use storage::{Weigh, hash_of};
 use wire::Wire;
 
 /// So many keys are remembered.
@@ -29,8 +38,11 @@ pub struct Attempt {
 #[derive(Clone, Debug)]
 pub(crate) struct Changes {
     attempt: Attempt,
-    /// On disk, each with the most bytes that it had meanwhile: so many may have to be loaded, here or by the receiver.
-    keys: BTreeMap<Bytes, usize>,
+    keyspace: String,
+    slice: Slice,
+    /// The highest hash that the first pass has come to.
+    passed: u64,
+    backlog: Backlog,
     /// Long collections that the first pass has left out.
     owed: BTreeSet<Bytes>,
     /// Those that have changed. They go last: a busy queue would let nothing else through.
@@ -39,28 +51,38 @@ pub(crate) struct Changes {
     leaving: Option<(Bytes, Entry, usize)>,
     /// The number of the present piece; its keys until it is made; and then the piece, for whoever asks again.
     number: u64,
-    chosen: Vec<Bytes>,
+    chosen: Vec<(Bytes, usize)>,
     made: Option<Changed>,
     /// All keys went at once, or more changed than are remembered.
     lost: bool,
 }
 
 impl Changes {
-    pub(crate) fn note(&mut self, key: &[u8]) {
-        if self.keys.len() >= MOST {
-            self.lose();
+    /// Whether a change of this key is to be remembered.
+    fn minds(&self, key: &[u8]) -> bool {
+        let goes_anyway =
+            hash_of(key) > self.passed || self.owed.contains(key) || self.long.contains(key);
+        !self.lost && !goes_anyway && self.slice.holds(own(&self.keyspace, key))
+    }
+
+    /// A key changes, from or to so many bytes; 0 if that is said apart.
+    pub(crate) fn note(&mut self, key: &[u8], size: usize) {
+        if !self.minds(key) {
+            return;
         }
-        if !self.lost && !self.keys.contains_key(key) {
-            self.keys.insert(Bytes::from(key), 0);
+        self.backlog.charge(key, size);
+        if self.backlog.len() > MOST {
+            self.lose();
         }
     }
 
     pub(crate) fn lose(&mut self) {
-        (self.lost, self.keys) = (true, BTreeMap::new());
+        self.lost = true;
+        self.backlog.clear();
     }
 
     /// Goes on to the next piece.
-    fn choose(&mut self, max_bytes: usize, wanted: &dyn Fn(&[u8]) -> bool) {
+    fn choose(&mut self, max_bytes: usize) {
         (self.number, self.made) = (self.number + 1, None);
         if self.leaving.is_some() {
             return;
@@ -68,18 +90,15 @@ impl Changes {
         let mut bytes = 0;
         while self.owed.is_empty()
             && bytes < max_bytes
-            && let Some((key, size)) = self.keys.pop_first()
+            && let Some((key, size)) = self.backlog.take()
         {
-            if wanted(&key) && !self.long.contains(&key) {
+            if !self.long.contains(&key) {
                 bytes += key.len() + size;
-                self.chosen.push(key);
+                self.chosen.push((key, size));
             }
         }
-        if self.chosen.is_empty()
-            && let Some(key) = self.owed.first().or(self.long.first()).cloned()
-        {
-            self.keys.remove(&key);
-            self.chosen.push(key);
+        if self.chosen.is_empty() {
+            self.chosen.extend(self.owed.first().or(self.long.first()).map(|key| (key.clone(), 0)));
         }
     }
 
@@ -88,7 +107,9 @@ impl Changes {
         let (mut chunk, mut gone) = (Db::empty_chunk(), Vec::new());
         let in_parts = self.attempt.in_parts;
         let is_long = |entry: &Entry| in_parts && entry.is_longer(max_bytes);
-        while let Some(key) = self.chosen.pop() {
+        let mut cost = 0;
+        while let Some((key, size)) = self.chosen.pop() {
+            cost += self.backlog.cost(&key, size);
             let has_waited = self.owed.remove(&key) | self.long.remove(&key);
             match find(&key) {
                 Some(entry) if is_long(entry) && has_waited => {
@@ -103,17 +124,19 @@ impl Changes {
             }
         }
         if let Some((key, entry, from)) = self.leaving.take() {
+            cost += self.backlog.cost(&key, max_bytes);
             key.encode(&mut chunk);
             let next = entry.encode_part(from, crate::snapshot::room(&key, max_bytes), &mut chunk);
             self.leaving = next.map(|next| (key, entry, next));
         }
+        self.backlog.earn(cost);
         Changed { chunk: chunk.into(), gone, left: Left::Nothing }
     }
 
     fn left(&self) -> Left {
         if self.leaving.is_some() || !self.owed.is_empty() {
             Left::Parts
-        } else if self.keys.is_empty() && self.long.is_empty() {
+        } else if self.backlog.len() == 0 && self.long.is_empty() {
             Left::Nothing
         } else {
             Left::Changes
@@ -144,13 +167,22 @@ pub enum Left {
 }
 
 impl Db {
-    /// From now on it is remembered which keys change, unless it is for this attempt already; an earlier one is
-    /// followed no more. Answers the name to ask by; `None` if a later one has begun.
-    pub fn follow(&mut self, attempt: Attempt) -> Option<u64> {
+    /// From now on it is remembered which keys of a slice change, unless it is for this attempt already; an earlier one
+    /// is followed no more. Its pieces have about `max_bytes`. Answers the name to ask by; `None` if a later one has
+    /// begun.
+    pub fn follow(
+        &mut self,
+        attempt: Attempt,
+        (keyspace, slice): (&str, &Slice),
+        max_bytes: usize,
+    ) -> Option<u64> {
         self.sum.changes.take_if(|it| it.lost || it.attempt.epoch < attempt.epoch);
         let begun = || Changes {
             attempt,
-            keys: BTreeMap::new(),
+            keyspace: keyspace.into(),
+            slice: slice.clone(),
+            passed: 0,
+            backlog: Backlog::new(max_bytes),
             long: BTreeSet::new(),
             owed: BTreeSet::new(),
             leaving: None,
@@ -166,8 +198,29 @@ impl Db {
     /// A key changes to this entry, or from it.
     pub(crate) fn note_size(&mut self, key: &[u8], entry: &Entry) {
         let Some(changes) = &mut self.sum.changes else { return };
-        changes.note(key);
-        changes.keys.get_mut(key).into_iter().for_each(|most| *most = entry.weight().max(*most));
+        changes.note(key, entry.weight());
+    }
+
+    /// An entry expires. Writers do not pay for that: to hold them would not stop it.
+    pub(crate) fn note_expiry(&mut self, key: &[u8], entry: &Entry) {
+        if let Some(changes) = self.sum.changes.as_mut().filter(|it| it.minds(key)) {
+            changes.backlog.put(key, entry.weight());
+        }
+    }
+
+    /// How far the copy is behind that is followed.
+    pub fn lag(&self) -> Lag {
+        self.sum.changes.as_ref().map(|it| it.backlog.lag()).unwrap_or_default()
+    }
+
+    /// Whether writers should wait for further pieces of a copy: it would not end otherwise.
+    pub fn outruns_copy(&self) -> bool {
+        self.sum.changes.as_ref().is_some_and(|it| it.backlog.is_overdrawn())
+    }
+
+    /// They have waited long enough: they owe nothing, and what they write before the next piece is free.
+    pub fn pardon_writers(&mut self) {
+        self.sum.changes.iter_mut().for_each(|it| it.backlog.pardon());
     }
 
     /// Nobody copies anything.
@@ -188,33 +241,41 @@ impl Db {
         wanted: &dyn Fn(&[u8]) -> bool,
     ) -> Option<(Vec<u8>, u64)> {
         let mut changes = self.sum.changes.take().expect("an attempt is followed");
-        let mut out = Db::empty_chunk();
+        let (mut out, mut cost) = (Db::empty_chunk(), 0);
         let next = self.step(at, wanted, &mut |key, entry| {
             if changes.attempt.in_parts && entry.is_longer(max_bytes) {
                 changes.owed.insert(Bytes::from(key));
             } else {
                 encode(key, entry, &mut out);
+                cost += changes.backlog.cost(key, entry.weight());
             }
             out.len() >= max_bytes
         });
+        // A request may come again long after later ones.
+        if let Some(passed) = next.map(|next| next.wrapping_sub(1))
+            && (passed > changes.passed || self.planted().is(Mutant::PassGoesBack))
+        {
+            changes.passed = passed;
+            // A step that finds few keys of the slice is no less work.
+            changes.backlog.earn(cost.max(changes.backlog.cost(&[], max_bytes)));
+        }
         self.sum.changes = Some(changes);
         Some((out, next?))
     }
 
-    /// Chooses the keys of the `number`th piece, from 1, among the `wanted` ones that have changed. They stay the same
+    /// Chooses the keys of the `number`th piece, from 1, among those that have changed. They stay the same
     /// while they are loaded, and are none once it is made. `None` if that is not remembered.
     pub fn choose_changed(
         &mut self,
         (name, number): (u64, u64),
         max_bytes: usize,
-        wanted: &dyn Fn(&[u8]) -> bool,
-    ) -> Option<&[Bytes]> {
+    ) -> Option<impl Iterator<Item = &Bytes>> {
         let follows = self.follows(name);
         let changes = self.sum.changes.as_mut().filter(|_| follows)?;
         if changes.number + 1 == number {
-            changes.choose(max_bytes, wanted);
+            changes.choose(max_bytes);
         }
-        (changes.number == number).then_some(&changes.chosen)
+        (changes.number == number).then(|| changes.chosen.iter().map(|(key, _)| key))
     }
 
     /// The piece whose keys were chosen, of about `max_bytes`; the same for whoever asks again. On disk, they are
@@ -224,9 +285,8 @@ impl Db {
         let changes = self.sum.changes.as_mut()?;
         let made = changes.made.take();
         let made = made.unwrap_or_else(|| changes.make(max_bytes, |key| self.table.peek(key)));
-        for key in changes.chosen.drain(..).filter(|_| !forgets) {
-            let size = self.table.peek(&key).map_or(0, Weigh::weight);
-            changes.keys.entry(key).or_insert(size);
+        for (key, _) in changes.chosen.drain(..).filter(|_| !forgets) {
+            changes.backlog.put(&key, self.table.peek(&key).map_or(0, Weigh::weight));
         }
         changes.made = Some(made.clone());
         Some(Changed { left: changes.left(), ..made })

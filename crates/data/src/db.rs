@@ -299,8 +299,8 @@ impl Db {
             self.keep(&key);
             self.note(&key, Change::Expired);
             if let Some(old) = self.table.remove(&key) {
+                self.note_expiry(&key, &old.entry);
                 self.sum.take(&key, old.weight, false);
-                self.note_size(&key, &old.entry);
                 self.remains.take(old.entry.value);
             }
             self.removed(&key);

@@ -62,7 +62,7 @@ mod tests;
 mod value;
 mod view;
 
-pub use changes::{Attempt, Changed, Left};
+pub use changes::{Attempt, Changed, Lag, Left};
 pub use commands::{awaited, lost, may_wait, offers, only, patience, settled};
 pub use db::{Db, Flushed};
 pub use entry::Entry;

@@ -6,6 +6,7 @@ use crate::changes::Changes;
 use crate::entry::Entry;
 use alloc::boxed::Box;
 use stdx::{Mutant, Planted};
+use storage::Weigh;
 use wire::Wire;
 
 /// The sum, and how far a scan is.
@@ -67,12 +68,15 @@ impl Sum {
     /// The entry under `key`, which had this `weight`, is now `entry`.
     pub(crate) fn reweigh(&mut self, key: &[u8], entry: &Entry, weight: &mut u64) {
         let before = core::mem::replace(weight, self.weigh(key, entry));
+        if let Some(changes) = &mut self.changes {
+            changes.note(key, entry.weight());
+        }
         self.add(key, weight.wrapping_sub(before));
     }
 
     fn note(&mut self, key: &[u8]) {
         if let Some(changes) = &mut self.changes {
-            changes.note(key);
+            changes.note(key, 0);
         }
     }
 

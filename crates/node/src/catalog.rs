@@ -37,7 +37,6 @@ pub(crate) use moves::{arithmetic, listed};
 pub use nodes::{NodeChange, Nodes, Registered, Standing};
 pub use plan::Planned;
 pub(crate) use reshard::Stray;
-pub(crate) use reshard::own;
 pub use reshard::{Cut, Handover, Reshard};
 pub(crate) use shared::{NOTIFY, Shared};
 pub(crate) use witness::witness_zone;

@@ -10,13 +10,15 @@
 //!
 //! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
 //!
+//! No round begins while writers outrun a copy of their keys (`reshard`), for a part of their time ([`PATIENCE`]).
+//!
 //! Clients that give up write again, so a leader that is heard and cannot commit would take writes for ever. Beyond a
 //! backlog it takes none ([`Node::takes_writes`]): gateways send them again, until their time is up.
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
 use crate::proposal::{Body, Outcome, Session};
-use crate::state::Node;
+use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
 use raft::{Entry, Raft};
@@ -32,6 +34,8 @@ const FEW: u128 = 16;
 const EACH: Duration = Duration::from_micros(50);
 /// More rounds are never under way.
 const MOST: u128 = 16;
+/// A write waits for a copy no longer than this part of a request's time: the copy may stand still.
+const PATIENCE: u32 = 5;
 
 /// Writes that wait for their round, per group.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +47,8 @@ struct Waiting {
     bodies: VecDeque<Body>,
     bytes: usize,
     scripts: bool,
+    /// Until when they wait for a copy, if they have had to.
+    patient_until: Option<Instant>,
 }
 
 /// The rounds of a group that this node leads.
@@ -130,8 +136,11 @@ impl Node {
         };
         let due: Vec<GroupId> = self.gathered.0.iter().filter(due).map(|(id, _)| *id).collect();
         for id in due {
+            if self.waits_for_copy(now, id) {
+                continue;
+            }
             let waiting = self.gathered.0.remove(&id).expect("just seen");
-            self.begin_round(now, id, waiting.bodies, out);
+            self.begin_round(now, id, waiting, out);
         }
     }
 
@@ -141,19 +150,34 @@ impl Node {
         if self.gathered.0.get(&id).is_some_and(|waiting| waiting.scripts)
             && self.groups[&id].rounds.held_until <= now.mono
             && self.groups[&id].may_rehearse(self.config.planted)
+            && !self.waits_for_copy(now, id)
         {
             let waiting = self.gathered.0.remove(&id).expect("just seen");
-            self.begin_round(now, id, waiting.bodies, out);
+            self.begin_round(now, id, waiting, out);
         }
     }
 
-    fn begin_round(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        mut bodies: VecDeque<Body>,
-        out: &mut Effects<Node>,
-    ) {
+    /// Whether a round that is due lets a copy catch up first.
+    fn waits_for_copy(&mut self, now: Now, id: GroupId) -> bool {
+        if !self.groups.get(&id).is_some_and(|it| it.raft.is_leading() && self.outruns_copy(it)) {
+            return false;
+        }
+        let waiting = self.gathered.0.get_mut(&id).expect("it is due");
+        let patience = self.config.request_timeout / PATIENCE;
+        let until = *waiting.patient_until.get_or_insert(now.mono + patience);
+        if now.mono < until {
+            self.timers.no_later(Timer::Rounds, until);
+            return true;
+        }
+        let keys = self.groups.get_mut(&id).and_then(|group| group.machine.keys_mut());
+        if !self.config.planted.is(Mutant::NoPardon) {
+            keys.expect("they are copied").db.pardon_writers();
+        }
+        false
+    }
+
+    fn begin_round(&mut self, now: Now, id: GroupId, waiting: Waiting, out: &mut Effects<Node>) {
+        let Waiting { mut bodies, patient_until, .. } = waiting;
         // Whoever gave up waiting was told that nothing was done, and nothing will be.
         let (me, ops) = (self.identity.node, &self.gateway.ops);
         let given_up =
@@ -170,6 +194,7 @@ impl Node {
         if proposed.is_ok() {
             sessions.truncate(sessions.len() - bodies.len());
             bodies.into_iter().for_each(|body| self.gather_write(id, body));
+            self.gathered.0.entry(id).and_modify(|rest| rest.patient_until = patient_until);
         }
         let mut term = None;
         if let Some(group) = self.groups.get_mut(&id) {

@@ -8,13 +8,13 @@
 //!
 //! Nothing here is replicated, and nothing depends on it but advice, and splits that are right wherever they are made.
 
-use crate::catalog::{Cut, own};
+use crate::catalog::Cut;
 use crate::message::{GroupId, Replica};
 use crate::proposal::{Item, Operation};
 use crate::state::Node;
 use alloc::string::String;
 use alloc::vec::Vec;
-use placement::decisive;
+use placement::{decisive, own};
 use stdx::{Bytes, Duration, Instant, Now};
 
 /// Shares and rates are those of a whole period; until it is over, of the one before.

@@ -4,7 +4,8 @@
 //!
 //! **Copying ahead**, from epoch `a` on: the old group serves the slice, and copies of it go to the new one. The old
 //! group's leader remembers which keys change meanwhile (`data::changes`), and they are copied again, piece by piece,
-//! until few are left. No key waits for these copies, so they go no faster than snapshots (`throttle`).
+//! until few are left. No key waits for these copies, so they go no faster than snapshots (`throttle`); unless
+//! writers outrun them. Then they go at once, and if that is too slow the writers are slowed down (`gather`).
 //!
 //! **Handing over**, from `e` on: the catalog says that the slice is between two groups, and gateways hold back
 //! requests for it. The catalog's leader closes both groups to requests routed before `e`, copies what has changed
@@ -37,6 +38,7 @@
 use crate::catalog::{CATALOG_GROUP, Change, Handover, Keyspace, Reshard};
 use crate::contract::TableKind;
 use crate::gateway::Owner;
+use crate::group::Group;
 use crate::machine::CLOSED;
 use crate::message::GroupId;
 use crate::progress::ITSELF;
@@ -44,13 +46,13 @@ use crate::proposal::{Operation, Outcome};
 use crate::quorum::is_leaderless;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
-use data::Left;
+use data::{Lag, Left};
 use protocol::Effects;
 use stdx::{Bytes, Mutant, Now, WallClock};
 use wire::resp::Reply;
 
 /// How far the catalog's leader is with a stage. It remembers nothing that the next one would need.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
     epoch: u64,
     step: Step,
@@ -59,20 +61,32 @@ pub(crate) struct Progress {
     /// Copied ahead: under which name the old group remembers what changes, and how many pieces of that have arrived.
     copy: u64,
     pieces: u64,
-    /// How many of them since everything was copied once.
+    /// Where the first pass goes on; 0 when it is over.
+    at: u64,
+    /// How many pieces of changes since the last of the first pass; after that, since fewer keys were left than ever.
     again: u64,
-    /// So many bytes were copied ahead.
+    fewest: u64,
+    lag: Lag,
+    /// With more changed keys, the first pass lets some of them go first: not all could be remembered to its end.
+    crowd: u64,
+    /// So many bytes were copied by the first pass, and as changes.
     bytes: u64,
+    renewed: u64,
     /// More has changed than is remembered, or nobody remembers: this attempt does not wait for its turn.
     hurries: bool,
 }
 
-/// Once so many pieces of changes were copied ahead, keys change faster than they are copied: the rest has to wait.
+/// Once so many pieces of changes have gained nothing, the rest has to wait.
 const PIECES: u64 = 1_000;
+/// So many of them go between two of the first pass, at most.
+const BETWEEN: u64 = 8;
+/// A crowd of keys, for each byte of a piece: by default a quarter of what is remembered.
+const CROWD: u64 = 4;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 enum Step {
     /// Begin to copy ahead: no earlier attempt counts.
+    #[default]
     CopyAnew,
     /// As `Read`, while the old group serves the keys.
     Follow(u64),
@@ -130,22 +144,53 @@ fn piece(reply: Option<&Reply>) -> Option<(u64, WallClock, Bytes, Option<&Reply>
     Some((next, WallClock(time), chunk.clone(), piece.get(3)))
 }
 
+/// Older releases do not say it.
+fn lag(reply: Option<&Reply>) -> Option<Lag> {
+    let Some(Reply::Array(piece)) = reply else { return None };
+    let Some(Reply::Array(lag)) = piece.get(4) else { return None };
+    let [keys, bytes, presses] = [0, 1, 2].map(|nth| number(lag.get(nth)));
+    Some(Lag { keys: keys?, bytes: bytes?, presses: presses? > 0 })
+}
+
 impl Progress {
-    fn new(epoch: u64, step: Step) -> Progress {
-        Progress { epoch, step, op: 0, copy: 0, pieces: 0, again: 0, bytes: 0, hurries: false }
+    fn new(epoch: u64, step: Step, crowd: u64) -> Progress {
+        Progress { epoch, step, crowd, fewest: u64::MAX, ..Progress::default() }
     }
 
-    /// So many bytes were copied ahead, of about so many; not while changes are copied after them.
+    /// So many bytes were copied ahead, of about so many.
     fn copied(&self) -> Option<(u64, u64)> {
-        let bytes = self.bytes;
-        match self.step {
-            // Keys are copied in the order of their hashes, which are spread evenly.
-            Step::Follow(at) | Step::Write(_, _, at) if at > 0 => {
-                let of = (u128::from(bytes) << u64::BITS) / u128::from(at);
-                Some((bytes, u64::try_from(of).unwrap_or(u64::MAX)))
-            }
-            _ => None,
+        // Keys are copied in the order of their hashes, which are spread evenly.
+        let pass = (u128::from(self.bytes) << u64::BITS).checked_div(self.at.into());
+        let pass = pass.map_or(self.bytes, |it| u64::try_from(it).unwrap_or(u64::MAX));
+        let of = pass.saturating_add(self.renewed).saturating_add(self.lag.bytes);
+        (self.bytes > 0).then_some((self.bytes + self.renewed, of))
+    }
+
+    fn is_throttled(&self) -> bool {
+        !self.hurries && !self.lag.presses
+    }
+
+    /// What is read next while the first pass lasts.
+    fn pass_on(&self) -> Step {
+        let is_crowded = self.lag.keys > self.crowd && self.again < BETWEEN;
+        if is_crowded { Step::Changes } else { Step::Follow(self.at) }
+    }
+
+    /// A piece of changes has arrived ahead.
+    fn catch_up(&mut self, left: u64) -> Step {
+        let in_parts = left == Left::Parts as u64;
+        self.again += u64::from(self.again > 0 || !in_parts);
+        if in_parts {
+            return Step::Changes;
         }
+        if self.at > 0 {
+            return self.pass_on();
+        }
+        if self.lag.keys < self.fewest {
+            (self.fewest, self.again) = (self.lag.keys, 1);
+        }
+        let is_over = left == Left::Nothing as u64 || self.again >= PIECES;
+        if is_over { Step::Report } else { Step::Changes }
     }
 
     /// What comes after the present step is answered so; `None` if the answer says nothing.
@@ -156,11 +201,12 @@ impl Progress {
             0 => Step::Report,
             next => Step::Forget(next),
         };
+        self.lag = lag(reply).unwrap_or(self.lag);
         Some(match self.step.clone() {
             Step::CopyAnew => {
                 let Some(Reply::Int(epoch)) = reply else { return None };
-                let hurries = self.hurries;
-                *self = Progress { hurries, ..Progress::new(epoch.unsigned_abs(), Step::CloseNew) };
+                let anew = Progress::new(epoch.unsigned_abs(), Step::CloseNew, self.crowd);
+                *self = Progress { hurries: self.hurries, ..anew };
                 Step::CloseNew
             }
             Step::Write(..) | Step::Renew { .. } if reply.is_some_and(Reply::is_error) => {
@@ -180,6 +226,7 @@ impl Progress {
                 };
                 self.copy = number(copy)?;
                 self.bytes += chunk.len() as u64;
+                (self.at, self.again) = (if hasty { 0 } else { next }, 0);
                 Step::Write(time, chunk, next)
             }
             Step::Changes => {
@@ -187,17 +234,15 @@ impl Progress {
                     self.hurries = true;
                     return Some(Step::CopyAnew);
                 };
+                self.renewed += chunk.len() as u64;
                 Step::Renew { time, chunk, gone: keys(gone), left }
             }
             Step::Renew { left, .. } => {
                 self.pieces += 1;
-                let in_parts = left == Left::Parts as u64;
-                self.again += u64::from(self.again > 0 || !in_parts);
-                let may_end = ahead && self.again >= PIECES && !in_parts;
                 match left {
-                    1.. if !may_end => Step::Changes,
-                    _ if ahead => Step::Report,
-                    _ => Step::Settle,
+                    _ if ahead => self.catch_up(left),
+                    1.. => Step::Changes,
+                    0 => Step::Settle,
                 }
             }
             Step::Read(_) => {
@@ -206,7 +251,7 @@ impl Progress {
             }
             Step::Write(_, _, next) if (next == 0 || hasty) && ahead => Step::Changes,
             Step::Write(_, _, next) if next == 0 || hasty => Step::Settle,
-            Step::Write(_, _, next) if ahead => Step::Follow(next),
+            Step::Write(..) if ahead => self.pass_on(),
             Step::Write(_, _, next) => Step::Read(next),
             Step::Settle => Step::Report,
             Step::Forget(_) => match named(reply) {
@@ -236,6 +281,7 @@ impl Node {
         self.gateway.reshards.retain(|name, _| underway.contains_key(name));
         let open = self.config.planted.is(Mutant::HandOverOpen);
         let close = if open { Step::CloseNew } else { Step::CloseOld };
+        let crowd = CROWD * self.config.chunk_bytes as u64;
         for (name, (epoch, stage)) in underway {
             let before = self.gateway.reshards.remove(&name);
             let progress = match (before, stage) {
@@ -253,10 +299,10 @@ impl Node {
                     Progress { epoch, step: close.clone(), op: 0, ..it }
                 }
                 (_, Handover::Between { after: 0 } | Handover::Clearing(_)) => {
-                    Progress::new(epoch, close.clone())
+                    Progress::new(epoch, close.clone(), crowd)
                 }
                 (_, Handover::Ahead | Handover::Between { .. }) => {
-                    Progress::new(epoch, Step::CopyAnew)
+                    Progress::new(epoch, Step::CopyAnew, crowd)
                 }
             };
             self.gateway.reshards.insert(name.clone(), progress);
@@ -272,6 +318,14 @@ impl Node {
         let copied: Vec<GroupId> = self.catalog().reshards().filter_map(copied).collect();
         let over = self.groups.values_mut().filter(|group| !copied.contains(&group.info.group));
         over.filter_map(|group| group.machine.keys_mut()).for_each(|keys| keys.db.unfollow());
+    }
+
+    /// Whether keys of a group change too fast for the copy that is made of them ahead.
+    pub(crate) fn outruns_copy(&self, group: &Group) -> bool {
+        let is_its = |way: &Reshard| way.from == group.info.group && way.stage == Handover::Ahead;
+        group.machine.keys().is_some_and(|keys| keys.db.outruns_copy())
+            && self.catalog().reshards().any(|(_, way)| is_its(way))
+            && !self.config.planted.is(Mutant::OutrunCopy)
     }
 
     /// What is copied ahead from here: the group that gets it, how many bytes it has, and about how many it will have.
@@ -304,7 +358,8 @@ impl Node {
         let Some(way) = way.filter(|way| way.epoch == progress.epoch) else { return };
         let Reshard { epoch, slice, from, to, stage, contract } = way;
         let cleared = if let Handover::Clearing(group) = stage { group } else { to };
-        let reads = matches!(progress.step, Step::Follow(_) | Step::Changes) && !progress.hurries;
+        let reads =
+            matches!(progress.step, Step::Follow(_) | Step::Changes) && progress.is_throttled();
         progress.op = 0;
         if reads && stage == Handover::Ahead && self.must_wait(now, to, (ITSELF, epoch, 0)) {
             return;
@@ -355,7 +410,7 @@ impl Node {
         progress.op = self.gateway.next + 1;
         if let Operation::TakeIn { chunk, .. } | Operation::Renew { chunk, .. } = &operation
             && stage == Handover::Ahead
-            && !progress.hurries
+            && progress.is_throttled()
         {
             self.sent(now, chunk.len());
         }

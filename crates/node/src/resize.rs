@@ -5,7 +5,7 @@
 //! middle, and joins neighbours that are small together. A split is right wherever it is made, so nothing here needs
 //! to be: a survey goes by a sample of the keys, and whoever leads next begins anew.
 
-use crate::catalog::{CATALOG_GROUP, Change, Cut, Keyspace, own};
+use crate::catalog::{CATALOG_GROUP, Change, Cut, Keyspace};
 use crate::contract::PartitionBy;
 use crate::gateway::Owner;
 use crate::heat::{Heat, group_keys, middle};
@@ -14,7 +14,7 @@ use crate::proposal::{Operation, Outcome};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
-use placement::Slice;
+use placement::{Slice, own};
 use protocol::Effects;
 use stdx::Now;
 use wire::resp::Reply;

@@ -113,6 +113,8 @@ pub(crate) enum Timer {
     Request,
     /// Requests without an answer are sent again.
     Retry,
+    /// Writes have waited long enough for a copy.
+    Rounds,
     /// CLIENT PAUSE ends.
     Pause,
     /// Replicas are compared.

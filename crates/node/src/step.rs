@@ -235,6 +235,7 @@ impl Node {
                 Timer::Expiry(group) => self.expiry_passed(now, group, out),
                 Timer::Request => self.deadlines(now),
                 Timer::Retry => self.retry(now, out),
+                Timer::Rounds => {} // They begin when this turn ends.
                 Timer::Pause => self.unpause(),
                 Timer::Compare => self.compare(now, out),
                 Timer::Handover => self.drive_handovers(now, out),

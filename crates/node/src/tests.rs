@@ -41,6 +41,7 @@ mod many;
 mod moves;
 mod nodes;
 mod notify;
+mod outrun;
 mod partitions;
 mod peers;
 mod placement;

@@ -2,6 +2,12 @@
 
 use xxhash_rust::xxh3::xxh3_128;
 
+/// What of a key counts in a keyspace: not its name.
+pub fn own<'a>(keyspace: &str, key: &'a [u8]) -> &'a [u8] {
+    let named = key.strip_prefix(keyspace.as_bytes()).and_then(|rest| rest.strip_prefix(b":"));
+    named.unwrap_or(key)
+}
+
 /// The part of a key that decides its place: what stands between the first `{` and the next `}`, if that is not empty;
 /// else the whole key. So `{user7}:cart` and `{user7}:name` are always together (Redis Cluster specification, "Hash
 /// tags").

@@ -28,7 +28,7 @@ mod spread;
 #[cfg(test)]
 mod tests;
 
-pub use key::{decisive, name, position};
+pub use key::{decisive, name, own, position};
 pub use ring::{Ring, TOKENS, distance};
 pub use scheme::{Scheme, SchemeError};
 pub use slice::Slice;

@@ -299,6 +299,12 @@ pub enum Mutant {
     SliceEndsWithLoad,
     /// data: changed keys that do not fit into their piece are forgotten.
     ForgetChosen,
+    /// data: a late request of a copy's first pass makes it forget how far that has come.
+    PassGoesBack,
+    /// node: writers are never held for a copy that they outrun.
+    OutrunCopy,
+    /// node: they are held for one that stands still.
+    NoPardon,
     /// node: keys over quorums change hands before hints are home and owners have compared.
     HandOverUnswept,
     /// node: it says that it sends nothing to a slice any more, though a restart would forget that.

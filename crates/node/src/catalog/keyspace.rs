@@ -4,13 +4,12 @@
 //! A partition has a name, which is how people and moves speak of it: `orders` if it is the only one, else `orders/3`
 //! (no keyspace has a `/` in its name).
 
-use super::reshard::own;
 use super::{MAX_PARTITIONS, Move, Reshard};
 use crate::contract::Contract;
 use crate::message::GroupId;
 use alloc::string::String;
 use alloc::vec::Vec;
-use placement::Scheme;
+use placement::{Scheme, own};
 use stdx::NodeId;
 use wire::{Reader, Wire, WireError, wire_struct};
 

@@ -13,7 +13,7 @@ use crate::quorum::is_leaderless;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use placement::{Scheme, Slice};
+use placement::{Scheme, Slice, own};
 use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 
 /// What is asked of a keyspace's partitions.
@@ -230,12 +230,6 @@ impl Keyspace {
             (Cut::Cancel, _) => Err(format!("nothing is being split in keyspace {name}")),
         }
     }
-}
-
-/// What of a key counts in a keyspace: not its name.
-pub(crate) fn own<'a>(keyspace: &str, key: &'a [u8]) -> &'a [u8] {
-    let named = key.strip_prefix(keyspace.as_bytes()).and_then(|rest| rest.strip_prefix(b":"));
-    named.unwrap_or(key)
 }
 
 impl Catalog {

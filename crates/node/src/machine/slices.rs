@@ -1,10 +1,9 @@
 //! Keys that go from one group to another: what either state does with them (`crate::reshard`).
 
 use super::{CLOSED, Keys, NotYet};
-use crate::catalog::own;
 use crate::proposal::Operation;
-use data::{Attempt, Context, Db};
-use placement::Slice;
+use data::{Attempt, Context, Db, Lag};
+use placement::{Slice, own};
 use stdx::{Bytes, Mutant, Planted, WallClock};
 use storage::Needs;
 use wire::resp::Reply;
@@ -53,11 +52,14 @@ impl Keys {
     }
 
     /// The keys that a piece of changes is made of; `None` if nobody remembers, or the operation is another.
-    fn chosen(&mut self, operation: &Operation) -> Option<&[Bytes]> {
-        let Operation::Changes { keyspace, slice, copy, number, bytes } = operation else {
-            return None;
-        };
-        self.db.choose_changed((*copy, *number), *bytes, &|key| slice.holds(own(keyspace, key)))
+    fn chosen(&mut self, operation: &Operation) -> Option<impl Iterator<Item = &Bytes>> {
+        let Operation::Changes { copy, number, bytes, .. } = operation else { return None };
+        self.db.choose_changed((*copy, *number), *bytes)
+    }
+
+    fn lag(&self) -> Reply {
+        let Lag { keys, bytes, presses } = self.db.lag();
+        Reply::Array([keys, bytes, presses.into()].map(digits).into())
     }
 
     /// What is said of moves and of slices; `None` if the operation is another.
@@ -105,7 +107,8 @@ impl Keys {
     }
 
     /// What is read of a slice; `None` if the operation is another. A piece is the position of the next one (0 at the
-    /// end) or what is left, the group's time, and the keys; then the name of the attempt, or the keys that are gone.
+    /// end) or what is left, the group's time, and the keys; then the name of the attempt, or the keys that are gone;
+    /// and how far the copy is behind.
     pub(super) fn read_slice(
         &mut self,
         operation: &Operation,
@@ -126,16 +129,22 @@ impl Keys {
                 vec![digits(next), digits(time.0), Reply::Bulk(chunk.into())]
             }
             Operation::Follow { keyspace, slice, at, bytes, copy } => {
-                let copy = if *at == 0 { self.db.follow(attempt) } else { Some(*copy) };
+                let copy = if *at == 0 {
+                    self.db.follow(attempt, (keyspace, slice), *bytes)
+                } else {
+                    Some(*copy)
+                };
                 let Some(copy) = copy.filter(|it| self.db.follows(*it)) else { return forgotten() };
                 let piece = self.db.slice_ahead(*at, *bytes, &|key| given(keyspace, slice, key));
                 let (chunk, next) = piece.ok_or(NotYet::Short)?;
-                vec![digits(next), digits(time.0), Reply::Bulk(chunk.into()), digits(copy)]
+                let chunk = Reply::Bulk(chunk.into());
+                vec![digits(next), digits(time.0), chunk, digits(copy), self.lag()]
             }
             Operation::Changes { bytes, .. } => {
                 let Some(_) = self.chosen(operation) else { return forgotten() };
                 let it = self.db.changed(*bytes).expect("its keys were just chosen");
-                vec![digits(it.left as u64), digits(time.0), Reply::Bulk(it.chunk), names(it.gone)]
+                let (chunk, gone) = (Reply::Bulk(it.chunk), names(it.gone));
+                vec![digits(it.left as u64), digits(time.0), chunk, gone, self.lag()]
             }
             Operation::Names { keyspace, slice, at, bytes } => {
                 let wanted = |key: &[u8]| slice.holds(own(keyspace, key));

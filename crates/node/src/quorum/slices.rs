@@ -3,9 +3,10 @@
 //! be answered yet is ignored: it is asked again.
 
 use super::served::{Core, Word};
-use crate::catalog::{CATALOG_GROUP, Handover, Keyspace, Reshard, own};
+use crate::catalog::{CATALOG_GROUP, Handover, Keyspace, Reshard};
 use crate::message::{Content, GroupId, Packet};
 use crate::state::Node;
+use placement::own;
 use protocol::{Effects, Input};
 use stdx::{Bytes, Mutant, NodeId, Now, Position};
 use wire::{wire_enum, wire_struct};

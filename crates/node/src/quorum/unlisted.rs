@@ -1,13 +1,13 @@
 //! Keyspaces that are served here and that the catalog known here does not name. After a start without a majority it is
 //! older than they are; they are served all the same, since a keyspace keeps its name for ever.
 
-use crate::catalog::{Catalog, Served, own};
+use crate::catalog::{Catalog, Served};
 use crate::contract::keyspace_of;
 use crate::gateway::{Route, gathered, named_by_pattern, share_out};
 use crate::message::GroupId;
 use alloc::collections::BTreeMap;
 use data::Spec;
-use placement::Scheme;
+use placement::{Scheme, own};
 use wire::resp::Args;
 
 /// By name.

@@ -67,17 +67,15 @@ fn ranges_on_disk_are_split_and_merged_while_they_are_written() {
 }
 
 #[test]
-fn bugs_of_pieces_lose_keys_or_writes() {
-    use stdx::Mutant::{ForgetChosen, SliceEndsWithLoad};
-    let bugs = [(SliceEndsWithLoad, "TABLE disk"), (ForgetChosen, "TABLE memory")];
-    for (mutant, table) in bugs.into_iter().flat_map(|(it, on)| [(None, on), (Some(it), on)]) {
-        let planted = mutant.map_or(Planted::NONE, Planted::one);
-        let mut trio = filled(table, |n| Config { planted, chunk_bytes: 256, ..small(n) });
+fn a_slice_that_ends_with_its_load_loses_keys() {
+    let planted = Planted::one(stdx::Mutant::SliceEndsWithLoad);
+    for (planted, loses) in [(Planted::NONE, false), (planted, true)] {
+        let mut trio = filled("TABLE disk", |n| Config { planted, chunk_bytes: 256, ..small(n) });
         trio.cuts("SPLIT orders AT 100");
         trio.turns(50);
-        let rounds = if mutant == Some(SliceEndsWithLoad) { 0 } else { trio.count_meanwhile() };
+        let rounds = if loses { 0 } else { trio.count_meanwhile() };
         trio.resharded();
-        assert_eq!(trio.miscounted(rounds) > 0, mutant.is_some(), "{mutant:?}");
+        assert_eq!(trio.miscounted(rounds) > 0, loses);
     }
 }
 
