@@ -14,7 +14,7 @@ pub use backlog::Lag;
 use crate::db::{Db, encode};
 use crate::entry::Entry;
 use alloc::collections::BTreeSet;
-use backlog::Backlog;
+use backlog::{Backlog, signed};
 use placement::{Slice, own};
 use stdx::{Bytes, Mutant};
 use storage::{Weigh, hash_of};
@@ -124,7 +124,7 @@ impl Changes {
             }
         }
         if let Some((key, entry, from)) = self.leaving.take() {
-            cost += self.backlog.cost(&key, max_bytes);
+            cost += signed(max_bytes);
             key.encode(&mut chunk);
             let next = entry.encode_part(from, crate::snapshot::room(&key, max_bytes), &mut chunk);
             self.leaving = next.map(|next| (key, entry, next));
@@ -257,7 +257,7 @@ impl Db {
         {
             changes.passed = passed;
             // A step that finds few keys of the slice is no less work.
-            changes.backlog.earn(cost.max(changes.backlog.cost(&[], max_bytes)));
+            changes.backlog.earn(cost.max(signed(max_bytes)));
         }
         self.sum.changes = Some(changes);
         Some((out, next?))

@@ -216,12 +216,12 @@ impl Node {
         id: GroupId,
         (backup, seq): (u64, u64),
     ) -> Result<Reply, Reply> {
-        let (chunk_bytes, planted) = (self.config.chunk_bytes, self.config.planted);
+        let planted = self.config.planted;
         let group = self.groups.get_mut(&id).ok_or_else(|| refused("no replica here"))?;
         let view = group.view.as_mut().filter(|view| view.serves(backup)).ok_or_else(|| {
             refused("its view is gone: the leader changed, or nobody asked for it for too long")
         })?;
-        let given = view.give(&mut group.machine, seq, chunk_bytes);
+        let given = view.give(&mut group.machine, seq);
         if given.is_none() && view.is_being_read() {
             return Err(Reply::err("TRYAGAIN the chunk is being read from disk"));
         }

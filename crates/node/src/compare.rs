@@ -27,7 +27,6 @@ use crate::state::{Node, Timer};
 use crate::throttle::REBUILD;
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
-use raft::Raft;
 use stdx::{Duration, Mutant, NodeId, Now};
 use wire::resp::Reply;
 
@@ -448,12 +447,6 @@ impl Group {
     /// The index of the state that it fetches, once the head has come.
     pub(crate) fn fetched_at(&self) -> Option<u64> {
         self.compared.machine().map(Machine::applied)
-    }
-
-    /// Whether an input asks this replica to lead what it must not be asked about: it would only hand over again.
-    pub(crate) fn declines(&self, input: &Input<Raft>) -> bool {
-        self.is_quarantined()
-            && matches!(input, Input::Message { message: raft::Message::TimeoutNow { .. }, .. })
     }
 
     /// Whether this replica leads, and has yet to see that all hold what it holds.

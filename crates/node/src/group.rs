@@ -49,6 +49,8 @@ pub struct Group {
     pub(crate) tick: Option<u64>,
     /// The frozen view, if a snapshot is being written or sent.
     pub(crate) view: Option<Box<View>>,
+    /// A follower and its transfer, which get the next one.
+    pub(crate) awaits_view: Option<(NodeId, u64)>,
     /// The snapshot being received.
     pub(crate) staging: Option<Box<Staging>>,
     /// Entries that have left memory while a follower lacks them.
@@ -213,6 +215,7 @@ impl Group {
             rounds: Rounds::default(),
             tick: None,
             view: None,
+            awaits_view: None,
             staging: None,
             spool: None,
             unnoted: 0,

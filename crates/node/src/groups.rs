@@ -35,13 +35,10 @@ impl Node {
         input: Input<Raft>,
         out: &mut Effects<Node>,
     ) {
-        if self.halted(id) {
+        if self.halted(id) || self.declines(id, &input) {
             return;
         }
         let Some(group) = self.groups.get_mut(&id) else { return };
-        if group.declines(&input) {
-            return;
-        }
         let effects = &mut self.effects.0;
         effects.rebase(out.reached());
         // Declarations wait until every node has heard of the catalog's commits.
@@ -250,7 +247,7 @@ impl Node {
         group.unnoted += bytes as u64;
         group.queue.append(entries);
         group.round_trips(now.mono);
-        // Who hands over must answer while it leads, and a move goes on only when all is applied.
+        // Who hands over must answer while it leads, and a move may end its leadership.
         if bytes >= LATER_BYTES && !group.raft.is_handing_over() && !self.catalog().is_moving(id) {
             self.apply_later(now, id, out);
         }

@@ -11,7 +11,7 @@
 //! that has caught up, never while members change; [`MOST`] groups at most in an interval. One that would not go is
 //! left alone for a while, since a group takes no writes while it is handed over; and a node that won nothing of what
 //! it was given is passed over, twice as long each time: it may reach nobody but this one. An operator's word
-//! (`chosen`) goes before zone and evenness.
+//! (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys (`reshard`).
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
@@ -25,12 +25,14 @@ mod chosen;
 
 use crate::catalog::CATALOG_GROUP;
 use crate::clocks::Reading;
+use crate::contract::TableKind;
 use crate::group::Group;
 use crate::message::{Content, GroupId};
 use crate::progress::{Held, Sending};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
+use raft::Raft;
 use stdx::{Duration, Instant, Mutant, NodeId, Now, Position};
 use wire::wire_struct;
 
@@ -48,6 +50,8 @@ const HOLDS: u32 = 4;
 const LEFT_ALONE: u32 = 10;
 /// A node is passed over for 2 to this power of intervals at most.
 const MOST_MISSES: u32 = 9;
+/// In chunks: a table on disk takes a second or two to apply so much.
+const UNAPPLIED: usize = 64;
 
 /// How a node fares as a leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -178,6 +182,24 @@ impl Node {
     /// Whether a group has had its leader for less than the longest election timeout.
     fn is_new_leader(&self, now: Now, group: &Group) -> bool {
         now.mono.since(group.led_since) < self.config.election.1
+    }
+
+    /// Whether an input asks a replica to lead though it could not answer: in quarantine, or before its disk has
+    /// applied a long log. Its leader sees only that it has that log, and goes on after an election timeout; one that
+    /// has to go is relieved all the same, since an election might choose no better.
+    pub(crate) fn declines(&self, id: GroupId, input: &Input<Raft>) -> bool {
+        let Input::Message { from, message: raft::Message::TimeoutNow { .. } } = input else {
+            return false;
+        };
+        let Some(group) = self.groups.get(&id) else { return false };
+        let lags = group.info.table() == TableKind::Disk
+            && group.queue.bytes() > UNAPPLIED * self.config.chunk_bytes
+            && !self.config.planted.is(Mutant::LeadUnapplied);
+        let told = group.info.keyspace.node_of(*from).and_then(|it| self.leaders.peers.get(&it));
+        let has_to_go = told.is_some_and(|(_, standing)| standing.slow)
+            || group.raft.is_witness(*from)
+            || self.catalog().is_moving(id);
+        group.is_quarantined() || lags && !has_to_go
     }
 
     /// Within this time every node tells each other how it fares.
@@ -379,8 +401,9 @@ impl Node {
             (core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         let mine = &all[&me];
-        // A new leader may not have heard yet that it was chosen.
-        let stays = group.chosen || self.is_new_leader(now, group);
+        // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.
+        let is_copied = self.is_copied(id) && !planted.is(Mutant::UprootCopy);
+        let stays = group.chosen || self.is_new_leader(now, group) || is_copied;
         if stays && !mine.slow && !planted.is(Mutant::OverruleOperator) {
             return None;
         }

@@ -250,9 +250,11 @@ impl Move {
     /// Goes by nothing but the group's own log and state, and this move.
     fn next(&self, group: &Group, planted: Planted) -> Option<Step> {
         let (raft, state) = (&group.raft, &group.machine);
-        // Whether an earlier leader has settled it is known once all that is committed is applied.
-        let current = raft.is_settled() && state.applied() == raft.commit_index();
-        if !current || group.is_quarantined() {
+        // Whether an earlier leader has settled it is known once an entry of this term is applied. All that is
+        // committed may never be, on a busy disk.
+        let current = raft.is_settled() && group.applied_term == raft.term();
+        let is_busy = planted.is(Mutant::MoveWhenIdle) && !group.queue.is_empty();
+        if !current || is_busy || group.is_quarantined() {
             return None;
         }
         if state.moved() >= self.epoch {

@@ -67,6 +67,8 @@ pub(crate) struct Progress {
     again: u64,
     fewest: u64,
     lag: Lag,
+    /// More than a piece of changes has waited.
+    is_busy: bool,
     /// With more changed keys, the first pass lets some of them go first: not all could be remembered to its end.
     crowd: u64,
     /// So many bytes were copied by the first pass, and as changes.
@@ -82,6 +84,8 @@ const PIECES: u64 = 1_000;
 const BETWEEN: u64 = 8;
 /// A crowd of keys, for each byte of a piece: by default a quarter of what is remembered.
 const CROWD: u64 = 4;
+/// So many times larger are the pieces of a busy group: each waits behind its writes, whatever it carries.
+const BUSY: usize = 4;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 enum Step {
@@ -164,6 +168,11 @@ impl Progress {
         let pass = pass.map_or(self.bytes, |it| u64::try_from(it).unwrap_or(u64::MAX));
         let of = pass.saturating_add(self.renewed).saturating_add(self.lag.bytes);
         (self.bytes > 0).then_some((self.bytes + self.renewed, of))
+    }
+
+    fn piece_bytes(&mut self, chunk_bytes: usize) -> usize {
+        self.is_busy |= self.lag.bytes > chunk_bytes as u64;
+        if self.is_busy { BUSY * chunk_bytes } else { chunk_bytes }
     }
 
     fn is_throttled(&self) -> bool {
@@ -298,8 +307,9 @@ impl Node {
                 (Some(it), Handover::Between { after }) if it.epoch == after => {
                     Progress { epoch, step: close.clone(), op: 0, ..it }
                 }
-                (_, Handover::Between { after: 0 } | Handover::Clearing(_)) => {
-                    Progress::new(epoch, close.clone(), crowd)
+                (before, Handover::Between { after: 0 } | Handover::Clearing(_)) => {
+                    let is_busy = before.is_some_and(|it| it.is_busy);
+                    Progress { is_busy, ..Progress::new(epoch, close.clone(), crowd) }
                 }
                 (_, Handover::Ahead | Handover::Between { .. }) => {
                     Progress::new(epoch, Step::CopyAnew, crowd)
@@ -320,11 +330,15 @@ impl Node {
         over.filter_map(|group| group.machine.keys_mut()).for_each(|keys| keys.db.unfollow());
     }
 
+    /// Whether keys of a group are being copied ahead.
+    pub(crate) fn is_copied(&self, id: GroupId) -> bool {
+        self.catalog().reshards().any(|(_, way)| way.from == id && way.stage == Handover::Ahead)
+    }
+
     /// Whether keys of a group change too fast for the copy that is made of them ahead.
     pub(crate) fn outruns_copy(&self, group: &Group) -> bool {
-        let is_its = |way: &Reshard| way.from == group.info.group && way.stage == Handover::Ahead;
         group.machine.keys().is_some_and(|keys| keys.db.outruns_copy())
-            && self.catalog().reshards().any(|(_, way)| is_its(way))
+            && self.is_copied(group.info.group)
             && !self.config.planted.is(Mutant::OutrunCopy)
     }
 
@@ -365,7 +379,7 @@ impl Node {
             return;
         }
         let Some(progress) = self.gateway.reshards.get_mut(name) else { return };
-        let (copy, bytes) = (progress.copy, self.config.chunk_bytes);
+        let (copy, bytes) = (progress.copy, progress.piece_bytes(self.config.chunk_bytes));
         let keyspace = String::from(name);
         let close = || Operation::Fence { name: CLOSED.into(), epoch };
         let (group, write, operation) = match &progress.step {

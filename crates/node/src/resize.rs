@@ -16,7 +16,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use placement::{Slice, own};
 use protocol::Effects;
-use stdx::Now;
+use stdx::{Instant, Now};
 use wire::resp::Reply;
 
 /// A survey looks at so many keys: shares are right to three or four in a hundred.
@@ -63,8 +63,8 @@ struct Survey {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Surveys {
     known: BTreeMap<GroupId, Survey>,
-    /// Whom it asked last, and by which request.
-    asked: (GroupId, u64),
+    /// While a round lasts: who is to answer, to which request, and since when.
+    asked: Option<(GroupId, u64, Instant)>,
 }
 
 impl Survey {
@@ -144,8 +144,17 @@ impl Node {
         let leading = self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading());
         let wanted = self.config.sizes != Sizes::default() && leading;
         self.timers.set(Timer::Sizes, wanted.then(|| now.mono + self.config.heartbeat * 20));
+        let asked = self.gateway.surveys.asked;
+        let is_recent = |(_, _, since)| now.mono.since(since) < self.config.request_timeout;
+        if wanted && asked.is_some_and(is_recent) {
+            return;
+        }
+        // A partition that does not answer is passed over.
+        if let Some((group, number, _)) = asked {
+            self.forget(number);
+            self.gateway.surveys.known.remove(&group);
+        }
         if wanted {
-            self.gateway.surveys.asked = (0, 0);
             self.survey_next(now, out);
         } else {
             self.gateway.surveys = Surveys::default();
@@ -153,14 +162,14 @@ impl Node {
     }
 
     fn survey_next(&mut self, now: Now, out: &mut Effects<Node>) {
-        let after = self.gateway.surveys.asked.0;
+        let after = self.gateway.surveys.asked.take().map_or(0, |(group, ..)| group);
         let ranges = self.catalog().partitions().filter(|(it, _)| is_resized(it, self.level));
         let groups = ranges.map(|(it, partition)| (partition.group, it.name.clone()));
         let Some((group, keyspace)) = groups.filter(|(group, _)| *group > after).min() else {
             return; // The round is over.
         };
         // The answer may come before the number is known here: it is the next one given out.
-        self.gateway.surveys.asked = (group, self.gateway.next + 1);
+        self.gateway.surveys.asked = Some((group, self.gateway.next + 1, now.mono));
         let operation = Operation::Survey { keyspace, slice: None };
         self.request(now, group, (Owner::Survey, false, operation), out);
     }
@@ -173,10 +182,9 @@ impl Node {
         outcome: &Outcome,
         out: &mut Effects<Node>,
     ) {
-        let (group, asked) = self.gateway.surveys.asked;
-        if asked != number {
+        let Some((group, ..)) = self.gateway.surveys.asked.filter(|it| it.1 == number) else {
             return; // Of an earlier round.
-        }
+        };
         if let Outcome::Done(replies) = outcome
             && let Some(survey) = replies.first().and_then(Survey::of)
         {

@@ -5,7 +5,7 @@
 //! mark is durable, and because the log keeps the order, the chunks are then durable as well. A chunk follows
 //! when the one before it is durable, so a snapshot never holds more than one chunk of the log's bandwidth.
 
-use crate::api::Event;
+use crate::api::{Config, Event};
 use crate::backup::BackedUp;
 use crate::machine::Machine;
 use crate::message::{Content, GroupId, Record};
@@ -21,6 +21,9 @@ use storage::Lookup;
 const OWN_PART: usize = 4;
 /// Unless so many times what the group has logged since the last is more: a view makes its writes dearer.
 const OUTRUN: usize = 4;
+/// A chunk waits behind a round of writes, however large. So that no more than twice the state is logged during a
+/// snapshot, it has half as much as was logged since the last, up to so many times its size.
+const GROWTH: usize = 8;
 
 /// A frozen view of a group's state, read chunk by chunk.
 #[derive(Clone, Debug)]
@@ -40,8 +43,9 @@ pub(crate) struct View {
     /// The chunk given last, for a follower that did not get it.
     given: Option<Bytes>,
     pub(crate) bytes: u64,
-    /// How long the group's log was at the last chunk for the own log.
+    /// How long the group's log was at the last chunk, and how large the next is to be.
     logged: usize,
+    chunk_bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,15 +75,30 @@ impl View {
         Some((first, &self.mark))
     }
 
+    /// The next chunk is due, and the group's log is so long: how large it is to be.
+    fn pace(&mut self, logged: usize, config: &Config) {
+        if self.made.is_some() {
+            return; // It was due before, and has waited for the engine.
+        }
+        let since = logged.saturating_sub(core::mem::replace(&mut self.logged, logged));
+        let usual = config.chunk_bytes;
+        let least = match self.purpose {
+            Purpose::Write { .. } => since.saturating_mul(OUTRUN).clamp(usual / OWN_PART, usual),
+            Purpose::Send { .. } | Purpose::Backup { .. } => usual,
+        };
+        let most = if config.planted.is(Mutant::FixedPieces) { usual } else { GROWTH * usual };
+        self.chunk_bytes = (since / 2).clamp(least, most);
+    }
+
     /// Makes and seals the next chunk, if there is one; missing while the engine reads it, or the one behind it.
     /// A backup has checksums of its own, and gets it plain.
-    fn advance(&mut self, machine: &mut Machine, chunk_bytes: usize) -> Lookup<Bytes> {
+    fn advance(&mut self, machine: &mut Machine) -> Lookup<Bytes> {
         if self.made.is_none()
             && let Lookup::Ready(next) = &mut self.next
         {
             let Some(content) = next.take() else { return Lookup::Ready(None) };
             self.made = Some(content);
-            self.next = machine.chunk(chunk_bytes);
+            self.next = machine.chunk(self.chunk_bytes);
         }
         if let Lookup::Missing(ticket) = self.next {
             return Lookup::Missing(ticket);
@@ -103,14 +122,9 @@ impl View {
     }
 
     /// Chunk `seq`, and whether it is the last: the next one, or the one given last once more.
-    pub(crate) fn give(
-        &mut self,
-        machine: &mut Machine,
-        seq: u64,
-        chunk_bytes: usize,
-    ) -> Option<(Bytes, bool)> {
+    pub(crate) fn give(&mut self, machine: &mut Machine, seq: u64) -> Option<(Bytes, bool)> {
         if seq == self.chunks.next()
-            && let Lookup::Missing(_) = self.advance(machine, chunk_bytes)
+            && let Lookup::Missing(_) = self.advance(machine)
         {
             self.wanted = Some(seq);
             return None;
@@ -174,8 +188,20 @@ impl Node {
         let (bytes, given) = (first.len() as u64, Some(first));
         let (made, wanted, logged) = (None, None, group.raft.log_bytes());
         let (keys, time) = (group.machine.keys().map_or(0, |it| it.db.len()), group.machine.time());
-        let view =
-            View { mark, purpose, keys, time, chunks, made, next, wanted, given, bytes, logged };
+        let view = View {
+            mark,
+            purpose,
+            keys,
+            time,
+            chunks,
+            made,
+            next,
+            wanted,
+            given,
+            bytes,
+            logged,
+            chunk_bytes,
+        };
         group.view = Some(Box::new(view));
     }
 
@@ -207,10 +233,8 @@ impl Node {
         let Some(view) = &mut group.view else { return }; // Overtaken by an installed snapshot.
         let Purpose::Write { first } = view.purpose else { return };
         let (seq, index) = (view.chunks.next(), view.mark.index);
-        let before = core::mem::replace(&mut view.logged, group.raft.log_bytes());
-        let (most, since) = (self.config.chunk_bytes, view.logged.saturating_sub(before));
-        let chunk_bytes = since.saturating_mul(OUTRUN).clamp(most / OWN_PART, most);
-        let advanced = view.advance(&mut group.machine, chunk_bytes);
+        view.pace(group.raft.log_bytes(), &self.config);
+        let advanced = view.advance(&mut group.machine);
         if let Lookup::Missing(_) = advanced {
             view.wanted = Some(seq);
             return;
@@ -236,6 +260,12 @@ impl Node {
         if id == crate::CATALOG_GROUP {
             self.create_quorums(now, out); // Some wait for it.
             self.save_users(out);
+        }
+        // At once: under load the next snapshot of our own may be due before the core asks again, and so every time.
+        if let Some((to, transfer)) = self.groups[&id].awaits_view
+            && !self.config.planted.is(Mutant::HogView)
+        {
+            self.need_chunk(now, id, (to, transfer, 0), out);
         }
     }
 
@@ -296,9 +326,9 @@ impl Node {
         (to, transfer, seq): (NodeId, u64, u64),
         out: &mut Effects<Node>,
     ) {
-        let chunk_bytes = self.config.chunk_bytes;
         let purpose = Purpose::Send { to, transfer };
-        let Some(group) = self.groups.get(&id) else { return }; // Damaged while it waited.
+        let Some(group) = self.groups.get_mut(&id) else { return }; // Damaged while it waited.
+        group.awaits_view.take_if(|(whom, _)| *whom == to);
         if seq == 0 && group.raft.term_at(group.machine.applied()).is_none() {
             // The log does not reach back to the state. The core would refuse it and ask again at once, for ever.
             return;
@@ -322,7 +352,10 @@ impl Node {
                 group.machine.thaw();
             }
             // One view at a time: the core asks again.
-            Some(_) => return,
+            Some(_) => {
+                group.awaits_view = (seq == 0).then_some((to, transfer)).or(group.awaits_view);
+                return;
+            }
             None => {}
         }
         if self.groups[&id].view.is_none() {
@@ -333,7 +366,8 @@ impl Node {
         }
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let view = group.view.as_mut().expect("just frozen");
-        let Some((bytes, last)) = view.give(&mut group.machine, seq, chunk_bytes) else {
+        view.pace(group.raft.log_bytes(), &self.config);
+        let Some((bytes, last)) = view.give(&mut group.machine, seq) else {
             // A new view would wait for the engine all over again.
             if view.is_being_read() && !self.config.planted.is(Mutant::TransferOutwaitsEngine) {
                 group.raft.excuse_transfer(to);
@@ -348,13 +382,12 @@ impl Node {
 
     /// More of a view may have been read from disk: gives it to whoever waits for it.
     pub(crate) fn view_read(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let chunk_bytes = self.config.chunk_bytes;
         let Some(group) = self.groups.get_mut(&id) else { return };
         let Some(view) = &mut group.view else { return };
         if !matches!(view.next, Lookup::Missing(_)) {
             return;
         }
-        view.next = group.machine.chunk(chunk_bytes);
+        view.next = group.machine.chunk(view.chunk_bytes);
         if matches!(view.next, Lookup::Missing(_)) {
             return;
         }
@@ -373,6 +406,7 @@ impl Node {
         self.forget_waiting(id, to, transfer);
         let exactly = self.config.planted.is(Mutant::KeepEarlierView);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
+        group.awaits_view.take_if(|(whom, _)| *whom == to);
         if let Some(View { purpose: Purpose::Send { to: whom, transfer: its }, .. }) =
             group.view.as_deref()
             && *whom == to

@@ -305,6 +305,14 @@ pub enum Mutant {
     OutrunCopy,
     /// node: they are held for one that stands still.
     NoPardon,
+    /// node: a move goes on only at a moment when all that is committed is applied.
+    MoveWhenIdle,
+    /// node: a replica takes over as leader however much it has yet to apply.
+    LeadUnapplied,
+    /// node: pieces of slices and chunks of snapshots do not grow with what is written between them.
+    FixedPieces,
+    /// node: a leader goes elsewhere for zone or evenness while keys are copied from it.
+    UprootCopy,
     /// node: keys over quorums change hands before hints are home and owners have compared.
     HandOverUnswept,
     /// node: it says that it sends nothing to a slice any more, though a restart would forget that.
@@ -327,7 +335,7 @@ pub enum Mutant {
     ChangeBeforeStored,
     /// node: the view of a transfer that was begun anew stays frozen when the new one ends.
     KeepEarlierView,
-    /// node: what was logged during a snapshot counts towards the next, which may follow at once.
+    /// node: what was logged during a snapshot counts towards the next, which follows before any for a follower.
     HogView,
     /// node: a request whose deadline passes is never answered.
     ExpireSilently,

@@ -40,7 +40,7 @@ pub(super) struct Backlog {
     balance: i64,
 }
 
-fn signed(bytes: usize) -> i64 {
+pub(super) fn signed(bytes: usize) -> i64 {
     i64::from(u32::try_from(bytes).unwrap_or(u32::MAX))
 }
 

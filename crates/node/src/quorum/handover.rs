@@ -21,7 +21,7 @@
 //! long between, and meanwhile the keys are served where they were.
 
 use super::is_leaderless;
-use super::slices::{Given, Question};
+use super::slices::{Given, Question, STEPS};
 use crate::catalog::{CATALOG_GROUP, Change, Cut, Handover, Keyspace, Reshard};
 use crate::contract::Replication;
 use crate::gateway::Owner;
@@ -34,7 +34,7 @@ use protocol::Effects;
 use stdx::{Duration, Instant, Mutant, NodeId, Now, Position};
 use wire::resp::Reply;
 
-/// A question is repeated after so long at the latest; one that costs nothing to answer, so soon at first.
+/// A question is repeated after so long; one that costs nothing to answer, so soon at first.
 const AGAIN: Duration = Duration::from_millis(300);
 const SOON: Duration = Duration::from_millis(5);
 /// A question is taken for stuck after so many times as long as clients are made to wait at most.
@@ -62,6 +62,8 @@ pub(super) struct Handing {
     /// Bytes that were copied, and that were looked at for it.
     copied: u64,
     passed: u64,
+    /// So many times longer a piece may take before it is asked for or sent again: the last one was large.
+    slowness: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -178,7 +180,8 @@ impl Node {
             self.begin_step(now, (name, way), step, it);
         }
         for (node, open) in it.open.iter_mut().filter(|(_, open)| open.due <= now.mono) {
-            (open.due, open.pause) = (now.mono + open.pause, AGAIN.min(open.pause * 5 / 4));
+            (open.due, open.pause) =
+                (now.mono + open.pause, open.pause.max(AGAIN.min(open.pause * 5 / 4)));
             let (ticket, question) = (open.ticket, open.question.clone());
             // Early: a question promises nothing, and what it carries is durable where it comes from.
             out.send_early(*node, self.packet(Content::Hand { epoch, ticket, question }));
@@ -258,8 +261,11 @@ impl Node {
         question: &Question,
     ) {
         let ticket = self.rng.next_u64();
-        let pause =
-            if matches!(question, Question::Drain | Question::Sweep(_)) { SOON } else { AGAIN };
+        let pause = match question {
+            Question::Drain | Question::Sweep(_) => SOON,
+            Question::Forget(_) => AGAIN,
+            Question::Give(_) | Question::Take { .. } => AGAIN * it.slowness.max(1),
+        };
         let open = |node| (node, Open { ticket, question: question.clone(), due: now.mono, pause });
         it.asked = now.mono;
         it.open.extend(nodes.into_iter().map(open));
@@ -300,6 +306,7 @@ impl Node {
             self.sent(now, bytes as usize * usize::from(takers));
         }
         cursor.0 = next;
+        it.slowness = (bytes as usize / self.config.chunk_bytes).min(STEPS) as u32 / 2;
         if !last {
             it.steps.push_front(Step::Copy(from));
         }

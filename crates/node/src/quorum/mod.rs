@@ -102,6 +102,8 @@ pub(crate) struct Member {
     load: Heat,
     /// The stage of a handover for which it has begun to sweep.
     swept_for: u64,
+    /// Where the log ended when it last gave a piece of a slice.
+    gave_at: Position,
 }
 
 /// All of them on this node.
@@ -333,7 +335,16 @@ impl Node {
         self.quorums.unlisted.add(&info.keyspace);
         self.timers.set(Timer::Quorum(id), core.deadline());
         let (heat, load) = (Heat::default(), Heat::default());
-        let member = Member { info, core, pinned: None, weight: 0, heat, load, swept_for: 0 };
+        let member = Member {
+            info,
+            core,
+            pinned: None,
+            weight: 0,
+            heat,
+            load,
+            swept_for: 0,
+            gave_at: Position(0),
+        };
         self.quorums.members.insert(id, Box::new(member));
         self.quorums.pin(id);
         self.weigh_quorum(id);

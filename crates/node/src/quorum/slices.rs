@@ -13,6 +13,8 @@ use wire::{wire_enum, wire_struct};
 
 /// One step looks at so many keys.
 const STEP: usize = 10_000;
+/// A piece takes up to so many steps, for twice what was written since the one before: else it might never be the last.
+pub(super) const STEPS: usize = 16;
 
 /// From the catalog's leader.
 #[derive(Clone, Debug, PartialEq)]
@@ -103,15 +105,32 @@ impl Piece {
     }
 }
 
-/// The `wanted` keys among the first of these records, of about `max_bytes`, in a log that ends at `end`.
+/// How many steps it takes to go twice as far as these records do.
+fn steps<'a, T>(
+    records: impl Iterator<Item = (Position, u64, &'a Bytes, T)>,
+    wanted: impl Fn(&[u8]) -> bool,
+    chunk_bytes: usize,
+) -> usize {
+    let (mut bytes, mut steps) = (0, 1);
+    for (seen, (_, size, key, _)) in records.enumerate() {
+        bytes += if wanted(key) { size as usize } else { 0 };
+        steps = 1 + (2 * seen / STEP).max(2 * bytes / chunk_bytes);
+        if steps >= STEPS {
+            return STEPS;
+        }
+    }
+    steps
+}
+
+/// The `wanted` keys among the first `count` of these records, of about `max_bytes`, in a log that ends at `end`.
 fn step<'a, T>(
     records: impl Iterator<Item = (Position, u64, &'a Bytes, T)>,
-    (wanted, max_bytes, end): (impl Fn(&[u8]) -> bool, u64, Position),
+    (wanted, count, max_bytes, end): (impl Fn(&[u8]) -> bool, usize, u64, Position),
     piece: fn(Vec<(Bytes, T)>) -> Piece,
 ) -> Given {
     let (mut keys, mut bytes, mut passed, mut next) = (Vec::new(), 0, 0, end);
     for (seen, (at, size, key, held)) in records.enumerate() {
-        if seen == STEP || bytes >= max_bytes {
+        if seen == count || bytes >= max_bytes {
             next = at;
             break;
         }
@@ -229,14 +248,21 @@ impl Node {
     }
 
     fn give(
-        &self,
+        &mut self,
         (name, way): (&str, &Reshard),
         group: GroupId,
         at: Position,
         out: &Effects<Node>,
     ) -> Option<Given> {
         let wanted = |key: &[u8]| way.slice.holds(own(name, key));
-        let bounds = (wanted, self.config.chunk_bytes as u64, out.reached());
+        let (bytes, end) = (self.config.chunk_bytes, out.reached());
+        let before = core::mem::replace(&mut self.quorums.members.get_mut(&group)?.gave_at, end);
+        let steps = match self.owned(group)? {
+            _ if at == Position(0) || self.config.planted.is(Mutant::FixedPieces) => 1,
+            Core::Versions(core) => steps(core.written_since(before), wanted, bytes),
+            Core::Registers(core) => steps(core.written_since(before), wanted, bytes),
+        };
+        let bounds = (wanted, steps * STEP, (steps * bytes) as u64, end);
         Some(match self.owned(group)? {
             Core::Versions(core) => step(core.written_since(at), bounds, |keys| {
                 let keys = keys

@@ -138,7 +138,8 @@ fn held_during_a_backup(planted: Planted) -> usize {
     trio.cut = None;
     trio.turns(10_000); // Until its own snapshots are over.
     trio.run(leader, 2, &["ATOLL BACKUP BEGIN default"]);
-    let most = trio.writes_until(leader, 20, |trio| trio.group(leader).raft.log_bytes() > 65_000);
+    let end = trio.group(leader).raft.log_bytes() + 65_000;
+    let most = trio.writes_until(leader, 20, |trio| trio.group(leader).raft.log_bytes() > end);
     let chunk = trio.run(leader, 2, &["ATOLL BACKUP CHUNK 1"]);
     assert!(chunk.starts_with("*4 $4 last :0"), "the backup goes on: {chunk}");
     most

@@ -1,6 +1,7 @@
-//! Splits under writers that change more than can be copied. Times are turns, of a millisecond.
+//! Splits, moves and handovers under writers that leave them no room. Times are turns, of a millisecond.
 
 use super::*;
+use crate::DEFAULT_GROUP;
 use crate::catalog::Handover;
 use stdx::Mutant;
 
@@ -13,10 +14,10 @@ struct Writer {
 }
 
 impl Writer {
-    fn new(table: &str, keys: usize, config: impl Fn(u64) -> Config) -> Writer {
+    fn new(clauses: &str, keys: usize, config: impl Fn(u64) -> Config) -> Writer {
         let mut trio = Trio::with(1 << 20, config);
         trio.turns(1_500);
-        assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE orders TABLE {table}")]), "+OK");
+        assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE orders {clauses}")]), "+OK");
         let mut writer = Writer { trio, written: 0, most: usize::MAX };
         while writer.written < keys {
             writer.write();
@@ -65,27 +66,32 @@ fn narrow(node: u64) -> Config {
     Config { tables, chunk_bytes: 1_000, misses: (0, 1), ..config(node) }
 }
 
+fn tiny(node: u64) -> Config {
+    Config { chunk_bytes: 250, ..narrow(node) }
+}
+
 #[test]
 fn writers_are_slowed_down_until_the_copy_has_caught_up() {
-    for table in ["memory", "disk"] {
-        let ended = Writer::new(table, 400, narrow).outlast(4_000);
+    for table in ["TABLE memory", "TABLE disk"] {
+        let ended = Writer::new(table, 400, tiny).outlast(4_000);
         assert!(ended.is_some_and(|(longest, _)| longest < 400), "{table}: {ended:?}");
     }
     let planted = Planted::one(Mutant::OutrunCopy);
-    let mut writer = Writer::new("memory", 400, |n| Config { planted, ..narrow(n) });
+    let mut writer = Writer::new("TABLE memory", 400, |n| Config { planted, ..tiny(n) });
     assert_eq!(writer.outlast(4_000), None);
 }
 
 #[test]
 fn a_copy_that_is_outrun_goes_faster_than_snapshots() {
-    let mut writer = Writer::new("memory", 400, |n| Config { transfer_rate: 5_000, ..narrow(n) });
+    let mut writer =
+        Writer::new("TABLE memory", 400, |n| Config { transfer_rate: 5_000, ..tiny(n) });
     let ended = writer.outlast(12_000);
     assert!(ended.is_some_and(|(longest, _)| longest < 400), "{ended:?}");
 }
 
 #[test]
 fn a_crowd_of_changes_goes_before_the_first_pass_is_over() {
-    let mut writer = Writer::new("memory", 1_200, |n| Config { chunk_bytes: 100, ..narrow(n) });
+    let mut writer = Writer::new("TABLE memory", 1_200, |n| Config { chunk_bytes: 100, ..tiny(n) });
     writer.most = 1_200;
     let ended = writer.outlast(10_000);
     assert!(ended.is_some_and(|(_, largest)| (400..500).contains(&largest)), "{ended:?}");
@@ -94,8 +100,9 @@ fn a_crowd_of_changes_goes_before_the_first_pass_is_over() {
 #[test]
 fn writers_wait_once_for_a_copy_that_stands_still() {
     for (planted, waits) in [(Planted::NONE, 1..2), (Planted::one(Mutant::NoPardon), 5..11)] {
-        let mut writer = Writer::new("memory", 400, |n| Config { planted, ..narrow(n) });
+        let mut writer = Writer::new("TABLE memory", 400, |n| Config { planted, ..tiny(n) });
         while writer.backlog() < 200 {
+            assert!(writer.is_copied(), "the copy is not outrun");
             writer.write();
         }
         // The catalog is 0, `default` 1, `orders` 2.
@@ -106,5 +113,125 @@ fn writers_wait_once_for_a_copy_that_stands_still() {
         writer.trio.loses = |_| false;
         writer.most = writer.written;
         assert!(writer.outlast(20_000).is_some());
+    }
+}
+
+fn args(line: &str) -> Args {
+    line.split(' ').map(str::as_bytes).collect()
+}
+
+impl Trio {
+    /// So many clients of a node write, each a new key as soon as it may, until `done`; whether that was in time.
+    fn saturate(
+        &mut self,
+        n: usize,
+        (clients, size): (u64, usize),
+        turns: u64,
+        done: impl Fn(&Trio) -> bool,
+    ) -> bool {
+        let conns = || (10..10 + clients).map(ConnId);
+        conns().for_each(|conn| self.ask(n, Request::Open { conn, address: String::new() }));
+        (0..turns).any(|turn| {
+            self.turn();
+            for conn in conns() {
+                if !self.nodes[n].0.core().waits(conn) && turn >= conn.0 {
+                    let line = format!("SET orders:k{turn}-{} {}", conn.0, "v".repeat(size));
+                    let commands = vec![args(&line)];
+                    self.ask(n, Request::Commands { conn, commands });
+                }
+            }
+            done(self)
+        })
+    }
+}
+
+#[test]
+fn keys_over_quorums_go_in_larger_pieces_when_they_are_outrun() {
+    for (planted, ends) in [(Planted::NONE, true), (Planted::one(Mutant::FixedPieces), false)] {
+        for clauses in ["REPLICATION abd", "CONSISTENCY eventual REPLICATION quorum CONFLICT lww"] {
+            let mut trio = Writer::new(clauses, 0, |n| Config { planted, ..narrow(n) }).trio;
+            let is_split = |trio: &Trio| {
+                trio.nodes[0].0.core().catalog().get("orders").unwrap().scheme.partitions() == 2
+            };
+            assert_eq!(trio.saturate(0, (4, 600), 2_500, is_split), ends, "{clauses}");
+        }
+    }
+}
+
+#[test]
+fn a_table_on_disk_moves_though_it_is_never_idle() {
+    for (planted, ends) in [(Planted::NONE, true), (Planted::one(Mutant::MoveWhenIdle), false)] {
+        let mut trio = Trio::with(1 << 20, |n| on_disk(Config { planted, ..config(n) }));
+        trio.sets(0, 40);
+        let leader = trio.leader(DEFAULT_GROUP);
+        let line = format!("KEYSPACE MOVE default TO {}", leader + 1);
+        assert_eq!(trio.run(leader, 1, &[&line]), "+OK");
+        let is_moved = |trio: &Trio| trio.holders(DEFAULT_GROUP).len() == 1;
+        assert_eq!(trio.saturate(leader, (40, 300), 2_000, is_moved), ends);
+    }
+}
+
+#[test]
+fn a_replica_with_much_to_apply_does_not_take_over() {
+    for (planted, serves) in [(Planted::NONE, true), (Planted::one(Mutant::LeadUnapplied), false)] {
+        let mut trio = Trio::with(1 << 20, |n| on_disk(Config { planted, ..narrow(n) }));
+        trio.turns(2_000);
+        let (leader, heir) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+        trio.sets(leader, 40);
+        // Its engine takes two seconds for an answer.
+        trio.ask(leader, Request::Commands { conn: ConnId(2), commands: vec![args("SET b 1")] });
+        while trio.engines[heir].1.is_empty() {
+            trio.turn();
+        }
+        trio.engines[heir].1[0].0 += 2_000_000_000;
+        for key in 0..10 {
+            trio.run(leader, 1, &[&format!("SET {key} {}", "v".repeat(10_000))]);
+        }
+        let (line, began) = (format!("KEYSPACE LEADER default TO {}", heir + 1), trio.now);
+        let said = trio.run(leader, 1, &[&line, "SET a 1"]);
+        let took = (trio.now - began) / 1_000_000;
+        assert_eq!((said.contains("in vain"), took < 1_000), (serves, serves), "{said}, {took}");
+        trio.turns(6_000);
+        assert_eq!(trio.run(leader, 1, &[&line]), "+OK");
+    }
+}
+
+#[test]
+fn a_leader_stays_while_its_keys_are_copied() {
+    for (planted, stays) in [(Planted::NONE, true), (Planted::one(Mutant::UprootCopy), false)] {
+        let mut trio = Trio::with(1 << 20, |n| Config {
+            planted,
+            transfer_rate: 1_000,
+            zone: format!("z{n}"),
+            ..narrow(n)
+        });
+        trio.sets(0, 40);
+        trio.turns(3_000);
+        let (leader, other) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+        let alter = format!("KEYSPACE ALTER default ZONE z{}", other + 1);
+        assert_eq!(trio.run(0, 1, &[&alter, "KEYSPACE SPLIT default AT b"]), "+OK +OK");
+        trio.turns(5_000);
+        assert_eq!(trio.leader(DEFAULT_GROUP) == leader, stays);
+        trio.resharded();
+        trio.turns(3_000);
+        assert_eq!(trio.leader(DEFAULT_GROUP), other);
+    }
+}
+
+#[test]
+fn a_snapshot_keeps_up_with_rounds_that_are_larger_than_its_chunks() {
+    for (planted, comes) in [(Planted::NONE, true), (Planted::one(Mutant::FixedPieces), false)] {
+        let mut trio =
+            Trio::with(1 << 20, |n| Config { planted, snapshot_bytes: 64 << 10, ..narrow(n) });
+        trio.turns(2_000);
+        let (leader, lagging) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+        trio.cut = Some(NodeId(lagging as u64 + 1));
+        for round in 0..1_200 {
+            let pair = |n| format!(" {}-{n} {}", round % 8, "v".repeat(200));
+            let line = format!("MSET{}", (0..80).map(pair).collect::<String>());
+            assert_eq!(trio.run(leader, 1, &[&line]), "+OK");
+            trio.cut = trio.cut.filter(|_| round < 100);
+        }
+        assert_eq!(trio.applied(lagging) + 10 > trio.applied(leader), comes);
     }
 }

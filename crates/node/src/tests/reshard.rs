@@ -285,6 +285,20 @@ fn ranges_follow_their_size() {
     assert_eq!(trio.run(1, 1, &["MGET orders:077 orders:078 orders:079"]), "*3 $-1 $2 78 $2 79");
 }
 
+#[test]
+fn a_range_without_a_majority_keeps_no_other_from_being_split() {
+    let sizes = crate::Sizes { split_bytes: 4_000, ..Default::default() };
+    let mut trio = Trio::with(256 << 10, |n| Config { sizes, ..config(n) });
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE lost PARTITION BY range"]), "+OK");
+    let mut trio = trio.filled(10);
+    trio.loses = |it| matches!(it, crate::Content::Raft { group: 2, .. });
+    assert_eq!(trio.run(0, 1, &["SETRANGE orders:001 3500 v"]), ":3501");
+    trio.turns(15_000);
+    assert!(trio.shares().len() > 1);
+    let open = trio.nodes.iter().map(|(host, _)| host.core().gateway.ops.len());
+    assert!(open.sum::<usize>() <= 2, "questions pile up");
+}
+
 /// What `k` holds after a piece of a slice has come once more, when the group had served its keys for a while: a leader
 /// of the catalog that was cut off may have sent it long ago.
 fn after_a_late_piece(planted: Planted) -> String {
