@@ -116,7 +116,11 @@ impl Changes {
                     self.leaving = Some((key, entry.clone(), 0));
                 }
                 Some(entry) if is_long(entry) => _ = self.long.insert(key),
-                Some(entry) => encode(&key, entry, &mut chunk),
+                Some(entry) => {
+                    // It was long when pieces were shorter.
+                    cost += if has_waited { signed(entry.weight()) } else { 0 };
+                    encode(&key, entry, &mut chunk);
+                }
                 None => gone.push(key),
             }
             if chunk.len() >= max_bytes || self.leaving.is_some() {

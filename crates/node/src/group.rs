@@ -51,6 +51,8 @@ pub struct Group {
     pub(crate) view: Option<Box<View>>,
     /// A follower and its transfer, which get the next one.
     pub(crate) awaits_view: Option<(NodeId, u64)>,
+    /// A transfer was given up since its last snapshot.
+    pub(crate) was_outrun: bool,
     /// The snapshot being received.
     pub(crate) staging: Option<Box<Staging>>,
     /// Entries that have left memory while a follower lacks them.
@@ -216,6 +218,7 @@ impl Group {
             tick: None,
             view: None,
             awaits_view: None,
+            was_outrun: false,
             staging: None,
             spool: None,
             unnoted: 0,

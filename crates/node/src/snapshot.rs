@@ -13,7 +13,7 @@ use crate::seal::Chunks;
 use crate::state::Node;
 use protocol::{Effects, Input};
 use raft::Mark;
-use stdx::{Bytes, Mutant, NodeId, Now, Position, WallClock};
+use stdx::{Bytes, Instant, Mutant, NodeId, Now, Position, WallClock};
 use storage::Lookup;
 
 /// Chunks that this node writes for itself are smaller by so much: no round trip goes by between two, and while one is
@@ -46,6 +46,8 @@ pub(crate) struct View {
     /// How long the group's log was at the last chunk, and how large the next is to be.
     logged: usize,
     chunk_bytes: usize,
+    /// When the last was due.
+    paced: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,18 +78,26 @@ impl View {
     }
 
     /// The next chunk is due, and the group's log is so long: how large it is to be.
-    fn pace(&mut self, logged: usize, config: &Config) {
+    fn pace(&mut self, now: Now, logged: usize, config: &Config) {
         if self.made.is_some() {
             return; // It was due before, and has waited for the engine.
         }
         let since = logged.saturating_sub(core::mem::replace(&mut self.logged, logged));
         let usual = config.chunk_bytes;
-        let least = match self.purpose {
-            Purpose::Write { .. } => since.saturating_mul(OUTRUN).clamp(usual / OWN_PART, usual),
-            Purpose::Send { .. } | Purpose::Backup { .. } => usual,
+        let took = now.mono.since(core::mem::replace(&mut self.paced, now.mono));
+        let (least, room) = match self.purpose {
+            Purpose::Write { .. } => {
+                (since.saturating_mul(OUTRUN).clamp(usual / OWN_PART, usual), usize::MAX)
+            }
+            // Heartbeats wait behind it on the link.
+            Purpose::Send { .. } | Purpose::Backup { .. } => {
+                let last = self.given.as_ref().map_or(0, |it| it.len() as u128);
+                let carried = last * (config.election.0 / 2).as_nanos() / took.as_nanos().max(1);
+                (usual, usize::try_from(carried).unwrap_or(usize::MAX))
+            }
         };
         let most = if config.planted.is(Mutant::FixedPieces) { usual } else { GROWTH * usual };
-        self.chunk_bytes = (since / 2).clamp(least, most);
+        self.chunk_bytes = room.min(since / 2).clamp(least, most);
     }
 
     /// Makes and seals the next chunk, if there is one; missing while the engine reads it, or the one behind it.
@@ -167,6 +177,7 @@ impl Node {
         let (served, sent) = (&group.info.keyspace, *sent);
         let (keyspace, node) = (served.name.clone(), served.node_of(*to));
         Node::event(out, Event::Outrun { keyspace, node, sent, logged });
+        group.was_outrun = true;
         group.view = None;
         group.machine.thaw();
     }
@@ -201,6 +212,7 @@ impl Node {
             bytes,
             logged,
             chunk_bytes,
+            paced: Instant::default(),
         };
         group.view = Some(Box::new(view));
     }
@@ -233,7 +245,7 @@ impl Node {
         let Some(view) = &mut group.view else { return }; // Overtaken by an installed snapshot.
         let Purpose::Write { first } = view.purpose else { return };
         let (seq, index) = (view.chunks.next(), view.mark.index);
-        view.pace(group.raft.log_bytes(), &self.config);
+        view.pace(now, group.raft.log_bytes(), &self.config);
         let advanced = view.advance(&mut group.machine);
         if let Lookup::Missing(_) = advanced {
             view.wanted = Some(seq);
@@ -261,8 +273,15 @@ impl Node {
             self.create_quorums(now, out); // Some wait for it.
             self.save_users(out);
         }
-        // At once: under load the next snapshot of our own may be due before the core asks again, and so every time.
-        if let Some((to, transfer)) = self.groups[&id].awaits_view
+        self.pass_view_on(now, id, out);
+    }
+
+    /// Under load the next snapshot of our own may be due before the core asks again, and so every time. But a follower
+    /// that is outrun again and again leaves a gap for backups.
+    fn pass_view_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let group = self.groups.get_mut(&id).expect("its snapshot is written");
+        if !core::mem::take(&mut group.was_outrun)
+            && let Some((to, transfer)) = group.awaits_view
             && !self.config.planted.is(Mutant::HogView)
         {
             self.need_chunk(now, id, (to, transfer, 0), out);
@@ -366,7 +385,7 @@ impl Node {
         }
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let view = group.view.as_mut().expect("just frozen");
-        view.pace(group.raft.log_bytes(), &self.config);
+        view.pace(now, group.raft.log_bytes(), &self.config);
         let Some((bytes, last)) = view.give(&mut group.machine, seq) else {
             // A new view would wait for the engine all over again.
             if view.is_being_read() && !self.config.planted.is(Mutant::TransferOutwaitsEngine) {

@@ -19,7 +19,7 @@ pub struct Lag {
     pub keys: u64,
     /// About their size; a key counts for a piece at most.
     pub bytes: u64,
-    /// Writers have little credit left, or none: the next piece should not wait.
+    /// Writers have spent more than was earned: the next piece should not wait.
     pub presses: bool,
 }
 
@@ -113,7 +113,7 @@ impl Backlog {
     }
 
     pub(super) fn lag(&self) -> Lag {
-        let presses = self.balance < BURST / 2 * signed(self.piece);
+        let presses = self.balance < BURST * signed(self.piece);
         let bytes = u64::try_from(self.bytes).expect("a key takes away what it has added");
         Lag { keys: self.keys.len() as u64, bytes, presses }
     }

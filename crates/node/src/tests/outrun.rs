@@ -235,3 +235,23 @@ fn a_snapshot_keeps_up_with_rounds_that_are_larger_than_its_chunks() {
         assert_eq!(trio.applied(lagging) + 10 > trio.applied(leader), comes);
     }
 }
+
+#[test]
+fn chunks_do_not_grow_where_they_are_slow_to_leave() {
+    let slow = |n| Config { snapshot_bytes: 64 << 10, transfer_rate: 5_000, ..narrow(n) };
+    let mut trio = Trio::with(1 << 20, slow);
+    trio.turns(2_000);
+    let (leader, lagging) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    trio.sets(leader, 600);
+    trio.cut = None;
+    trio.loses = |it| {
+        if let crate::Content::Raft { message: raft::Message::Chunk { bytes, .. }, .. } = it {
+            assert!(bytes.len() < 2_000, "{} bytes", bytes.len());
+        }
+        false
+    };
+    trio.sets(leader, 400);
+    trio.turns(5_000);
+    assert!(trio.received(lagging));
+}
