@@ -10,15 +10,17 @@ mod digest;
 mod mutant;
 mod node;
 mod numbered;
+mod planted;
 mod position;
 mod prng;
 mod time;
 mod timers;
 
 pub use digest::Digest;
-pub use mutant::{Mutant, Planted};
+pub use mutant::Mutant;
 pub use node::{NodeId, NodeSet};
 pub use numbered::Numbered;
+pub use planted::Planted;
 pub use position::Position;
 pub use prng::Prng;
 pub use time::{Instant, Now, WallClock};

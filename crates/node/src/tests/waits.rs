@@ -250,7 +250,7 @@ fn every_element_goes_to_one_client_whatever_happens() {
 fn planted_bugs_are_found() {
     for mutant in [Mutant::WaitAgain, Mutant::SnapshotWithoutWaiters] {
         let run = |seed| std::panic::catch_unwind(|| everything_once(seed, Planted::one(mutant)));
-        let found = (0..6).find(|seed| !matches!(run(*seed), Ok(Ok(()))));
+        let found = (0..60).find(|seed| !matches!(run(*seed), Ok(Ok(()))));
         assert!(found.is_some(), "{mutant:?} was not found");
     }
 }

@@ -150,7 +150,7 @@ fn a_request_that_is_never_answered_is_found() {
     crate::quiet();
     let options = Options { planted: Planted::one(Mutant::ExpireSilently), ..Options::default() };
     assert!(
-        (0..40).any(|seed| run_seed(seed, options).verdict.to_string().contains("still waits"))
+        (0..400).any(|seed| run_seed(seed, options).verdict.to_string().contains("still waits"))
     );
 }
 

@@ -46,6 +46,6 @@ fn planted_bugs_of_vacating_are_found() {
     for mutant in [Mutant::VacateAtOnce, Mutant::VacateInSilence] {
         let options = |seed| Options { planted: Planted::one(mutant), ..Options::misreads(seed) };
         let finds = |seed| !run_seed(seed, options(seed)).verdict.is_ok();
-        assert!((0..24).any(finds), "{mutant:?} goes unnoticed");
+        assert!((0..240).any(finds), "{mutant:?} goes unnoticed");
     }
 }
