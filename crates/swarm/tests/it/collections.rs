@@ -1,7 +1,9 @@
 //! Hashes, sets, sorted sets and lists under the same faults as strings.
 
+use crate::mutants::fails;
+use crate::recorded;
 use stdx::{Mutant, Planted};
-use swarm::{Counters, Options, Verdict, Workload, run_seed};
+use swarm::{Counters, Options, Workload, run_seed};
 
 fn options() -> Options {
     Options { workload: Some(Workload::Collections), ..Options::default() }
@@ -29,12 +31,7 @@ fn what_breaks_strings_breaks_collections() {
     crate::quiet();
     for mutant in [Mutant::ForgetSessions, Mutant::AckBeforeSync, Mutant::ReadWithoutQuorum] {
         let planted = Planted::one(mutant);
-        let breaks = |seed: &u64| {
-            let report = run_seed(*seed, Options { planted, witness: false, ..options() });
-            !matches!(report.verdict, Verdict::Ok | Verdict::Undecided(_))
-        };
-        let needed = (0..100).find(breaks);
-        println!("{mutant:?}: {needed:?}");
-        assert!(needed.is_some(), "{mutant:?} is not found");
+        let options = Options { planted, witness: false, ..options() };
+        recorded::seed("collections", mutant, 0..100, |it| fails(&run_seed(it, options)));
     }
 }

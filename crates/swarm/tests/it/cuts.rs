@@ -1,8 +1,10 @@
 //! Partitions that are split, joined and given names while clients write, read and scan, amid everything else.
 
+use crate::mutants::fails;
+use crate::recorded;
 use crate::seeds::hold;
 use stdx::{Mutant, Planted};
-use swarm::{Options, Verdict, Workload, run_seed};
+use swarm::{Options, Workload, run_seed};
 
 fn options(seed: u64, planted: Planted) -> Options {
     // Of one partition, several, and some that move as well.
@@ -28,13 +30,8 @@ fn bugs_of_handing_over_are_found() {
         (Mutant::SliceEndsWithLoad, Some(Workload::Append)),
         (Mutant::ScanFarthest, Some(Workload::Counters)),
     ] {
-        let fails = |seed: &u64| {
-            let options = options(*seed, Planted::one(mutant));
-            let report = run_seed(*seed, Options { workload, ..options });
-            !matches!(report.verdict, Verdict::Ok | Verdict::Undecided(_))
-        };
-        let found = (3_000..3_300).find(fails);
-        assert!(found.is_some(), "{mutant:?} hides in all of 300 seeds");
-        println!("{mutant:?}: found by seed {found:?}");
+        recorded::seed("cuts", mutant, 3_000..3_300, |seed| {
+            fails(&run_seed(seed, Options { workload, ..options(seed, Planted::one(mutant)) }))
+        });
     }
 }

@@ -12,6 +12,7 @@ mod promises;
 mod quorums;
 mod rates;
 mod rebuilds;
+mod recorded;
 mod rot;
 mod scripts;
 mod seeds;

@@ -1,47 +1,48 @@
 //! Planted bugs: each must be found by a check that does not name it, and only where something goes wrong.
 
+use crate::recorded;
 use stdx::{Mutant, Planted};
 use swarm::{Options, Profile, Report, Verdict, Workload, run_seed};
 
 /// How many seeds a bug may hide in.
 const SEEDS: u64 = 500;
 
-/// A bug and the first seed known to find it. Three are missing; docs/proof.md says why: `KeepPastTail`,
+/// Bugs that take a fault. Three are missing; docs/proof.md says why: `KeepPastTail`,
 /// `CommitEarlierTerm`, `CountStaleAck`.
-const FOUND: &[(Mutant, u64)] = &[
-    (Mutant::VoteTwice, 3),
-    (Mutant::ForgetVote, 0),
-    (Mutant::AckBeforeSync, 2),
-    (Mutant::ReadWithoutQuorum, 0),
-    (Mutant::ReadBeforeNoop, 0),
-    (Mutant::TruncateCommitted, 1),
-    (Mutant::OvertakeSync, 0),
-    (Mutant::NowBeforeBatch, 1),
-    (Mutant::NoQuorumOnTimeout, 0),
-    (Mutant::ForgetSessions, 1),
-    (Mutant::SnapshotWithoutSessions, 1),
-    (Mutant::ReadBeforeApply, 2),
-    (Mutant::ReadAtFollower, 0),
-    (Mutant::ReleaseEarly, 0),
-    (Mutant::ReadAfterStepDown, 13),
-    (Mutant::ReadBeforeExpiry, 1),
-    (Mutant::InstallPart, 2),
-    (Mutant::AnswerOfEarlierLife, 0),
-    (Mutant::SameLife, 0),
-    (Mutant::HearRestored, 0),
-    (Mutant::RaiseEarly, 7),
-    (Mutant::ForgetLastRecord, 1),
-    (Mutant::CountTorn, 15),
-    (Mutant::SkipSettle, 8),
-    (Mutant::SkipFolderSync, 1),
-    (Mutant::SkipFence, 15),
-    (Mutant::TrustMessages, 0),
-    (Mutant::TrustSeals, 0),
-    (Mutant::JoinAsFounder, 19),
-    (Mutant::ForgetTombstone, 3),
-    (Mutant::MovedTooSoon, 6),
-    (Mutant::RetryAstray, 3),
-    (Mutant::NoDetour, 4),
+const FOUND: &[Mutant] = &[
+    Mutant::VoteTwice,
+    Mutant::ForgetVote,
+    Mutant::AckBeforeSync,
+    Mutant::ReadWithoutQuorum,
+    Mutant::ReadBeforeNoop,
+    Mutant::TruncateCommitted,
+    Mutant::OvertakeSync,
+    Mutant::NowBeforeBatch,
+    Mutant::NoQuorumOnTimeout,
+    Mutant::ForgetSessions,
+    Mutant::SnapshotWithoutSessions,
+    Mutant::ReadBeforeApply,
+    Mutant::ReadAtFollower,
+    Mutant::ReleaseEarly,
+    Mutant::ReadAfterStepDown,
+    Mutant::ReadBeforeExpiry,
+    Mutant::InstallPart,
+    Mutant::AnswerOfEarlierLife,
+    Mutant::SameLife,
+    Mutant::HearRestored,
+    Mutant::RaiseEarly,
+    Mutant::ForgetLastRecord,
+    Mutant::CountTorn,
+    Mutant::SkipSettle,
+    Mutant::SkipFolderSync,
+    Mutant::SkipFence,
+    Mutant::TrustMessages,
+    Mutant::TrustSeals,
+    Mutant::JoinAsFounder,
+    Mutant::ForgetTombstone,
+    Mutant::MovedTooSoon,
+    Mutant::RetryAstray,
+    Mutant::NoDetour,
 ];
 
 /// Whether keyspaces must move for a bug to show.
@@ -82,14 +83,11 @@ fn search(mutant: Mutant, seeds: std::ops::Range<u64>) -> Option<u64> {
 
 /// All bugs whose place in the table is `share` modulo the number of tests, which run at the same time.
 fn still_found(share: usize) {
-    for (mutant, seed) in FOUND.iter().skip(share).step_by(3) {
-        if fails(&run(*mutant, *seed)) {
-            continue;
-        }
-        let found = search(*mutant, 0..SEEDS);
-        assert!(found.is_some(), "{mutant:?} hides in all of {SEEDS} seeds");
-        println!("{mutant:?}: seed {seed} no longer finds it, seed {found:?} does");
-    }
+    FOUND.iter().copied().skip(share).step_by(3).for_each(is_found);
+}
+
+fn is_found(mutant: Mutant) {
+    recorded::seed("swarm", mutant, 0..SEEDS, |seed| fails(&run(mutant, seed)));
 }
 
 #[test]
@@ -110,7 +108,7 @@ fn every_mutant_is_found_c() {
 #[test]
 fn without_faults_no_mutant_shows() {
     crate::quiet();
-    for (mutant, _) in FOUND {
+    for mutant in FOUND {
         for seed in 0..3 {
             let (planted, moves) = (Planted::one(*mutant), moves(*mutant));
             let options = Options { planted, witness: false, faults: false, ..Options::default() };
@@ -126,12 +124,8 @@ fn without_faults_no_mutant_shows() {
 /// hundreds of seeds here: `storage/tests/it/on_disk.rs` finds it within twelve.
 #[test]
 fn bugs_of_tables_on_disk_are_found() {
-    crate::quiet();
-    for (mutant, seed) in [(Mutant::LoadBeforeOverwrite, 157), (Mutant::FreezeSeesLater, 20)] {
-        let found = search(mutant, seed..SEEDS).or_else(|| search(mutant, 0..seed));
-        assert!(found.is_some(), "{mutant:?} hides in all of {SEEDS} seeds");
-        println!("{mutant:?}: found by seed {found:?}");
-    }
+    is_found(Mutant::LoadBeforeOverwrite);
+    is_found(Mutant::FreezeSeesLater);
 }
 
 /// A node that was struck out hears so from others only: without that it would wait for ever, faults or none.
@@ -140,8 +134,7 @@ fn a_node_that_is_not_fenced_is_found() {
     crate::quiet();
     let planted = Planted::one(Mutant::ForgetStruck);
     let options = Options { planted, moves: Some(true), joins: Some(true), ..Options::default() };
-    let found = (2_000..2_100).find(|seed| fails(&run_seed(*seed, options)));
-    assert!(found.is_some(), "it hides in all of 100 seeds");
+    recorded::seed("swarm", Mutant::ForgetStruck, 2_000..2_100, |it| fails(&run_seed(it, options)));
 }
 
 /// Its client loses patience and goes elsewhere, so no history shows it.
@@ -149,9 +142,8 @@ fn a_node_that_is_not_fenced_is_found() {
 fn a_request_that_is_never_answered_is_found() {
     crate::quiet();
     let options = Options { planted: Planted::one(Mutant::ExpireSilently), ..Options::default() };
-    assert!(
-        (0..400).any(|seed| run_seed(seed, options).verdict.to_string().contains("still waits"))
-    );
+    let finds = |seed| run_seed(seed, options).verdict.to_string().contains("still waits");
+    recorded::seed("swarm", Mutant::ExpireSilently, 0..400, finds);
 }
 
 /// "No reply precedes the sync of its record on a majority" has teeth: the onlooker sees the first
@@ -176,7 +168,7 @@ fn asked() -> Vec<Mutant> {
     let named = |mutant: &Mutant| {
         names.is_empty() || names.split(',').any(|name| name == format!("{mutant:?}"))
     };
-    FOUND.iter().map(|(mutant, _)| *mutant).filter(named).collect()
+    FOUND.iter().copied().filter(named).collect()
 }
 
 /// `cargo xtask campaign --mutants`: the median of the seeds needed over 20 disjoint ranges.
@@ -200,20 +192,6 @@ fn seeds_needed() {
         let verdict = by.map(|seed| run(mutant, seed).verdict.to_string()).unwrap_or_default();
         let by: String = verdict.lines().next().unwrap_or_default().chars().take(90).collect();
         println!("MUTANT | {mutant:?} | {median} | {found} of 20 | {by} |");
-    }
-}
-
-/// The first seed that finds each bug, as rows of the table above: after a change that moves runs,
-/// `cargo test -p swarm first_seeds -- --ignored --nocapture`.
-#[test]
-#[ignore = "minutes: for writing the table"]
-fn first_seeds() {
-    for mutant in asked() {
-        let found = search(mutant, 0..SEEDS);
-        let verdict = found.map(|seed| run(mutant, seed).verdict.to_string()).unwrap_or_default();
-        let text: String = verdict.lines().next().unwrap_or_default().chars().take(110).collect();
-        let seed = found.map_or_else(|| "none".into(), |seed| seed.to_string());
-        println!("    (Mutant::{mutant:?}, {seed}), // {text}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! Keyspaces over quorums: seeds that must pass, planted bugs that must not, and what plain quorums do not promise.
 #![expect(clippy::disallowed_methods, reason = "UPDATE=1 writes the counterexample anew")]
 
+use crate::recorded;
 use check::kv::Kv;
 use check::{Budget, History, linearizable, text};
 use sim::Fault;
@@ -35,18 +36,15 @@ fn promises_over_quorums_are_kept_while_keys_change_hands() {
 /// Some need no fault, only somebody who splits: so they have no place in the table below.
 #[test]
 fn bugs_of_handing_over_between_quorums_are_found() {
-    for (mutant, kind, first) in [
-        (Mutant::HandOverEarly, Kind::CutVersions, 0),
-        (Mutant::HandOverEarly, Kind::CutRegisters, 0),
-        (Mutant::ForgetCut, Kind::CutVersions, 1),
-        (Mutant::ForeignContext, Kind::CutVersions, 13),
-        (Mutant::HandOverOpen, Kind::CutRegisters, 9),
-        (Mutant::HandOverUnswept, Kind::CutVersions, 3),
+    for (mutant, kind) in [
+        (Mutant::HandOverEarly, Kind::CutVersions),
+        (Mutant::HandOverEarly, Kind::CutRegisters),
+        (Mutant::ForgetCut, Kind::CutVersions),
+        (Mutant::ForeignContext, Kind::CutVersions),
+        (Mutant::HandOverOpen, Kind::CutRegisters),
+        (Mutant::HandOverUnswept, Kind::CutVersions),
     ] {
-        let found =
-            (first..first + SEEDS).find_map(|seed| Some((seed, fails(mutant, kind, seed, true)?)));
-        println!("{mutant:?}, {kind:?}: {found:?}");
-        let (seed, _) = found.unwrap_or_else(|| panic!("{mutant:?} hides in all of {SEEDS} seeds"));
+        let seed = found(mutant, kind);
         assert_eq!(run_as(kind, seed, true, Planted::NONE).err(), None, "without {mutant:?}");
     }
 }
@@ -60,21 +58,21 @@ fn promises_over_quorums_are_kept_in_five_hundred_seeds() {
 /// How many seeds a bug may hide in.
 const SEEDS: u64 = 200;
 
-/// A bug, where it lives, and the first seed known to find it. Others need a coincidence that bare cores meet sooner:
+/// Bugs, and where they live. Others need a coincidence that bare cores meet sooner:
 /// `AnswerBeforeRepair`, `BuryEarly`, `CloseDespiteHints`, `LeaveUnheard` and `IgnoreSession` (`leaderless`),
 /// `ShareTags` (`abd`).
-const FOUND: &[(Mutant, Kind, u64)] = &[
-    (Mutant::SkipReadRepair, Kind::Versions, 35),
-    (Mutant::HintAsNewWrite, Kind::Versions, 7),
-    (Mutant::StoredBeforeSync, Kind::Versions, 42),
-    (Mutant::IgnoreContext, Kind::Versions, 0),
-    (Mutant::AdoptClockEarly, Kind::Versions, 4),
-    (Mutant::DotsStartAnew, Kind::Versions, 0),
-    (Mutant::ListFarthest, Kind::Versions, 0),
-    (Mutant::SkipWriteBack, Kind::Registers, 17),
-    (Mutant::TagUnasked, Kind::Registers, 1),
-    (Mutant::KeepOlderVersion, Kind::Registers, 6),
-    (Mutant::StoredBeforeSync, Kind::Registers, 43),
+const FOUND: &[(Mutant, Kind)] = &[
+    (Mutant::SkipReadRepair, Kind::Versions),
+    (Mutant::HintAsNewWrite, Kind::Versions),
+    (Mutant::StoredBeforeSync, Kind::Versions),
+    (Mutant::IgnoreContext, Kind::Versions),
+    (Mutant::AdoptClockEarly, Kind::Versions),
+    (Mutant::DotsStartAnew, Kind::Versions),
+    (Mutant::ListFarthest, Kind::Versions),
+    (Mutant::SkipWriteBack, Kind::Registers),
+    (Mutant::TagUnasked, Kind::Registers),
+    (Mutant::KeepOlderVersion, Kind::Registers),
+    (Mutant::StoredBeforeSync, Kind::Registers),
 ];
 
 fn fails(mutant: Mutant, kind: Kind, seed: u64, faults: bool) -> Option<String> {
@@ -82,36 +80,22 @@ fn fails(mutant: Mutant, kind: Kind, seed: u64, faults: bool) -> Option<String> 
     run_as(kind, seed, faults, Planted::one(mutant)).err()
 }
 
+fn found(mutant: Mutant, kind: Kind) -> u64 {
+    recorded::seed("quorums", (mutant, kind), 0..SEEDS, |it| {
+        fails(mutant, kind, it, true).is_some()
+    })
+}
+
 #[test]
 fn planted_bugs_over_quorums_are_found() {
-    for (mutant, kind, seed) in FOUND {
-        if fails(*mutant, *kind, *seed, true).is_some() {
-            continue;
-        }
-        let found = (0..SEEDS).find(|seed| fails(*mutant, *kind, *seed, true).is_some());
-        assert!(found.is_some(), "{mutant:?} hides in all of {SEEDS} seeds");
-        println!("{mutant:?}: seed {seed} no longer finds it, seed {found:?} does");
-    }
+    FOUND.iter().for_each(|(mutant, kind)| _ = found(*mutant, *kind));
 }
 
 #[test]
 fn without_faults_no_planted_bug_over_quorums_shows() {
-    for (mutant, kind, _) in FOUND {
+    for (mutant, kind) in FOUND {
         let shown = fails(*mutant, *kind, 0, false);
         assert_eq!(shown, None, "{mutant:?}");
-    }
-}
-
-/// The first seed that finds each bug, as rows of the table above:
-/// `cargo test -p swarm first_seeds_over_quorums -- --ignored --nocapture`.
-#[test]
-#[ignore = "minutes: for writing the table"]
-fn first_seeds_over_quorums() {
-    for (mutant, kind, _) in FOUND {
-        let found = (0..SEEDS).find_map(|seed| Some((seed, fails(*mutant, *kind, seed, true)?)));
-        let (seed, why) = found.map_or(("none".into(), String::new()), |(s, w)| (s.to_string(), w));
-        let why: String = why.lines().next().unwrap_or_default().chars().take(110).collect();
-        println!("    (Mutant::{mutant:?}, Kind::{kind:?}, {seed}), // {why}");
     }
 }
 

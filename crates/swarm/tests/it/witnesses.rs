@@ -1,5 +1,6 @@
 //! Keyspaces with a witness keep what those without one do, under the same faults.
 
+use crate::recorded;
 use crate::seeds::hold;
 use stdx::{Mutant, Planted};
 use swarm::{Options, run_seed};
@@ -19,11 +20,11 @@ fn keyspaces_with_a_witness_keep_their_promise() {
 fn bugs_of_witnesses_are_found() {
     crate::quiet();
     use Mutant::{WitnessForgets, WitnessNeverStands, WitnessServes};
-    for (mutant, known) in [(WitnessForgets, 0), (WitnessNeverStands, 178), (WitnessServes, 3)] {
+    for mutant in [WitnessForgets, WitnessNeverStands, WitnessServes] {
         let holds =
             |seed, planted| run_seed(seed, Options { planted, ..options(seed) }).verdict.is_ok();
-        let found = [known].into_iter().chain(0..500).find(|it| !holds(*it, Planted::one(mutant)));
-        let seed = found.unwrap_or_else(|| panic!("{mutant:?} hides in all of 500 seeds"));
+        let seed =
+            recorded::seed("witnesses", mutant, 0..500, |it| !holds(it, Planted::one(mutant)));
         assert!(holds(seed, Planted::NONE), "seed {seed} fails without {mutant:?}, too");
     }
 }
