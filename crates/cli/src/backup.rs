@@ -2,6 +2,7 @@
 
 pub(crate) mod chunks;
 pub(crate) mod common;
+mod increment;
 pub(crate) mod manifest;
 pub(crate) mod moment;
 pub(crate) mod parts;
@@ -235,7 +236,8 @@ fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(),
         };
         for (((name, dir), upto), reached) in folders(names, dir).zip(&moment).zip(&mut reached) {
             if reached != upto {
-                *reached = add(source, name, &dir, *upto).and_then(|()| position(&dir))?;
+                *reached =
+                    increment::add(source, name, &dir, *upto).and_then(|()| position(&dir))?;
             }
         }
         if reached == moment {
@@ -253,7 +255,7 @@ fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(),
 
 fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failure> {
     if dir.join(manifest::NAME).is_file() {
-        return add(source, keyspace, dir, 0);
+        return increment::add(source, keyspace, dir, 0);
     }
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     if dir.exists() && std::fs::read_dir(dir).map_err(failed)?.next().is_some() {
@@ -331,86 +333,6 @@ fn full(client: &mut Client, said: &Fields, dir: &Path) -> Result<File, Failure>
         client.ask(&["ATOLL", "BACKUP", "END"]).map(|_| ())
     })?;
     Ok(Place { after: 0, keys, ..Place::of(said)? }.file(name, Kind::Full, written))
-}
-
-/// Adds to a backup what was committed since, `upto` a position unless that is 0; or a new full state if the log does
-/// not reach back.
-fn add(source: &mut Source<'_>, keyspace: &str, dir: &Path, upto: u64) -> Result<(), Failure> {
-    let (client, mut manifest) = (&mut *source.client, Manifest::read(dir)?);
-    if manifest.keyspace != keyspace {
-        let held = &manifest.keyspace;
-        return Err(format!("{}: holds keyspace {held}, not {keyspace}", dir.display()));
-    }
-    let last = manifest.last().clone();
-    let log = |client: &mut Client, from: &Place, upto: u64| {
-        let [index, term, upto] = [from.index, from.term, upto].map(|n| n.to_string());
-        let words = [b"ATOLL", b"BACKUP".as_slice(), b"LOG", keyspace.as_bytes()];
-        let rest = [&index, &term, &from.tail, &upto].map(String::as_bytes);
-        client.fields(&[words, rest].concat())
-    };
-    let start =
-        Place { index: last.index, term: last.term, tail: last.tail.clone(), ..Place::default() };
-    let first = match log(client, &start, upto) {
-        Err(text) if text.starts_with("GONE") => {
-            let said = begin(client, keyspace)?;
-            // The log of an idle keyspace may hold no command to know it by; its time is that of the last one.
-            let now = Place::of(&said)?;
-            let is_same = (now.index, now.term, now.time) == (last.index, last.term, last.time);
-            if is_same && said.text("cluster")? == manifest.cluster {
-                nothing_new(dir, now.index);
-                return client.ask(&["ATOLL", "BACKUP", "END"]).map(|_| ());
-            }
-            out::line(format_args!("{}: {text}; taking a full state", dir.display()));
-            let fits = manifest.admits(&said.text("cluster")?, said.number("index")?);
-            fits.map_err(|why| format!("{}: {why}", dir.display()))?;
-            manifest.files.push(full(client, &said, dir)?);
-            return added(source, &manifest, dir);
-        }
-        other => other?,
-    };
-    let upto = first.number("upto")?;
-    if upto == start.index {
-        nothing_new(dir, upto);
-        return Ok(());
-    }
-    let name = format!("log-{}-{upto}.atoll", start.index + 1);
-    let mut place = Place::of(&first)?;
-    let mut progress = Progress::new(format!("{keyspace}: entries up to {upto}"));
-    let written = write(dir, &name, Kind::Log, |put| {
-        put(first.blob("chunk")?)?;
-        while place.index < upto {
-            let part = log(client, &place, upto)?;
-            progress.saw(put(part.blob("chunk")?)?);
-            let next = Place::of(&part)?;
-            if next.index <= place.index {
-                return Err(format!("the node gave no entry after position {}", place.index));
-            }
-            place = next;
-        }
-        Ok(())
-    })?;
-    manifest.files.push(Place { after: last.index, ..place }.file(name, Kind::Log, written));
-    added(source, &manifest, dir)
-}
-
-fn nothing_new(dir: &Path, since: u64) {
-    out::line(format_args!("{}: nothing new since position {since}", dir.display()));
-}
-
-fn added(source: &mut Source<'_>, manifest: &Manifest, dir: &Path) -> Result<(), Failure> {
-    source.is_as_before(dir)?;
-    let file = manifest.last();
-    sync_folder(dir)?;
-    manifest.write(dir)?;
-    sync_folder(dir)?;
-    out::line(format_args!(
-        "{}: now up to position {} by {} ({} bytes)",
-        dir.display(),
-        file.index,
-        file.name,
-        file.bytes
-    ));
-    Ok(())
 }
 
 /// A position, as a node says it.

@@ -3,6 +3,8 @@
 use crate::cluster::{Cluster, Process};
 use crate::resp::{Client, text};
 use std::collections::BTreeMap;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use wire::resp::Reply;
@@ -409,4 +411,44 @@ fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
     let (done, said) =
         salvage(&["--from", one, "--from", namesake.to_str().expect("a path"), into]);
     assert!(!done && said.contains("another disk"), "{said}");
+}
+
+/// Stands before a node for one connection, and answers the second request for entries as if they had just been cut.
+fn cutting(node: SocketAddr) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("bound");
+    std::thread::spawn(move || -> std::io::Result<()> {
+        let (mut client, mut node) = (listener.accept()?.0, TcpStream::connect(node)?);
+        let (mut from, mut to) = (node.try_clone()?, client.try_clone()?);
+        std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+        let (mut request, mut logs) = ([0; 4096], 0);
+        while let len @ 1.. = client.read(&mut request)? {
+            let is_log = String::from_utf8_lossy(&request[..len]).contains("\nLOG\r");
+            logs += u32::from(is_log);
+            match is_log && logs == 2 {
+                true => client.write_all(b"-GONE it was cut\r\n")?,
+                false => node.write_all(&request[..len])?,
+            }
+        }
+        Ok(())
+    });
+    address
+}
+
+#[test]
+fn a_log_that_is_cut_while_it_is_read_is_replaced_by_a_full_state() {
+    let (_guard, dir) = folder();
+    let cluster = Cluster::start("");
+    let mut client = cluster.client(1);
+    assert_eq!(client.text("KEYSPACE CREATE account"), "OK");
+    assert_eq!(client.text("SET account:0 old"), "OK");
+    assert!(backup(&cluster, 1, &dir).0);
+    fill(&mut client);
+    let addr = cutting(cluster.client_address(1)).to_string();
+    let path = dir.to_str().expect("a path");
+    let (done, said) = atoll(&["backup", "--addr", &addr, "--keyspace", "account", path]);
+    assert!(done && said.contains("GONE it was cut; taking a full state"), "{said}");
+    let new = Cluster::start("");
+    assert!(restore(&new, 1, &dir, &[]).0);
+    holds(&mut new.client(1));
 }
