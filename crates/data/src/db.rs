@@ -146,13 +146,6 @@ impl Db {
         self.table.answer(answer).map(|Ticket(ticket)| ticket)
     }
 
-    /// A step is over: of a table on disk, at most about `limit` bytes stay in memory.
-    pub fn trim(&mut self, limit: u64) {
-        if let Store::Disk(table) = &mut self.table {
-            table.trim(limit);
-        }
-    }
-
     /// The engine has so much to write that commands should wait.
     pub fn is_behind(&self, limit: u64) -> bool {
         self.disk().is_some_and(|table| table.is_behind(limit))

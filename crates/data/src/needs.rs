@@ -4,6 +4,7 @@
 use crate::db::Db;
 use crate::entry::Entry;
 use crate::spec::command_keys;
+use crate::store::Store;
 use crate::view::{KEYS_LIMIT, SCAN_LIMIT};
 use storage::{Needs, Stretch, Ticket};
 use wire::resp::Args;
@@ -85,9 +86,22 @@ impl Db {
 
     /// A read met the end of what was loaded for it: it is to be loaded again.
     pub fn look_again(&mut self) {
-        if let crate::store::Store::Disk(table) = &mut self.table {
+        if let Store::Disk(table) = &mut self.table {
             table.look_again();
         }
+    }
+
+    /// A step is over: of a table on disk, at most about `limit` bytes stay in memory.
+    pub fn trim(&mut self, limit: u64) {
+        if let Store::Disk(table) = &mut self.table {
+            table.trim(limit);
+        }
+    }
+
+    /// As [`Db::trim`], a part at a time. Whether it is done.
+    pub fn trim_some(&mut self, limit: u64) -> bool {
+        let Store::Disk(table) = &mut self.table else { return true };
+        table.trim_some(limit)
     }
 }
 

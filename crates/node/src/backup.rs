@@ -12,6 +12,7 @@
 
 use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Operation, Outcome};
+use crate::snapshot::Claimant;
 use crate::state::{Node, Timer};
 use core::hash::Hasher;
 use protocol::Effects;
@@ -165,7 +166,8 @@ impl Node {
             return Err(Reply::err("TRYAGAIN the first key of the partition is on its way"));
         }
         let again = group.view.as_ref().is_some_and(|view| view.serves(backup));
-        if group.view.is_some() && !again {
+        let is_taken = group.view.is_some();
+        if !again && (!self.is_next(now, id, Claimant::Backup) || is_taken) {
             return Err(Reply::err(
                 "TRYAGAIN another snapshot or backup of the keyspace is under way",
             ));
@@ -221,6 +223,7 @@ impl Node {
         let view = group.view.as_mut().filter(|view| view.serves(backup)).ok_or_else(|| {
             refused("its view is gone: the leader changed, or nobody asked for it for too long")
         })?;
+        view.pace(now, group.raft.log_bytes(), &self.config);
         let given = view.give(&mut group.machine, seq);
         if given.is_none() && view.is_being_read() {
             return Err(Reply::err("TRYAGAIN the chunk is being read from disk"));

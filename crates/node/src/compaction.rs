@@ -43,17 +43,20 @@ impl Node {
         let outweighs = log + group.redone > least.max(part);
         // So much may have been there when the transfer began.
         let before = if planted.is(Mutant::TransferPaysForLog) { 0 } else { part };
-        if log > before + in_all {
+        let is_overdue = log > before + in_all;
+        if is_overdue {
             self.give_up_sending(id, log, out);
         }
         self.note_applied(id, least, out);
         let group = &self.groups[&id];
-        if outweighs && group.machine.applied() > group.raft.mark().index && self.may_freeze(id) {
+        let is_due = outweighs && group.machine.applied() > group.raft.mark().index;
+        if is_due && (is_overdue || !group.line.is_reserved(now.mono)) && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }
         self.watch_pins(now);
         if let Some(pinning) = self.pinning()
             && self.is_unoccupied(pinning)
+            && !self.groups[&pinning].line.is_reserved(now.mono)
         {
             self.move_on(now, pinning, out);
         }

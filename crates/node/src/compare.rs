@@ -329,9 +329,13 @@ impl Node {
             Some(last)
         });
         match taken {
-            None if rebuild.machine.is_some() && is_being_read(outcome) => {
+            None if rebuild.machine.is_some() && is_put_off(outcome) => {
                 let export = Export::Chunk { backup, seq: rebuild.seq };
                 self.rebuild_request(now, id, export, out);
+            }
+            None if is_put_off(outcome) => {
+                self.give_up_rebuild(id, out);
+                self.timers.set(Timer::Rebuild(id), Some(now.mono + self.config.election.0));
             }
             // Refused, or unreadable: it begins anew after a period.
             None => self.give_up_rebuild(id, out),
@@ -464,8 +468,8 @@ impl Group {
     }
 }
 
-/// Whether the leader is reading the chunk from disk: it has it before long.
-fn is_being_read(outcome: &Outcome) -> bool {
+/// Whether the leader is reading the chunk from disk, or another has its view: it is to be asked again soon.
+fn is_put_off(outcome: &Outcome) -> bool {
     let Outcome::Done(replies) = outcome else { return false };
     matches!(replies.first(), Some(Reply::Error(text)) if text.starts_with("TRYAGAIN"))
 }

@@ -10,16 +10,20 @@
 //!
 //! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
 //!
-//! No round begins while writers outrun a copy of their keys (`reshard`), for a part of their time ([`PATIENCE`]).
+//! No round begins while writers outrun a copy of their keys (`reshard`) or a learner (`chase`), for a part of their
+//! time ([`PATIENCE`]).
 //!
 //! Clients that give up write again, so a leader that is heard and cannot commit would take writes for ever. Beyond a
 //! backlog it takes none ([`Node::takes_writes`]): gateways send them again, until their time is up.
+
+mod chase;
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
 use crate::proposal::{Body, Outcome, Session};
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
+use chase::{Chase, Gap};
 use protocol::Effects;
 use raft::{Entry, Raft};
 use stdx::{Duration, Instant, Mutant, Now, Planted};
@@ -64,6 +68,8 @@ pub(crate) struct Rounds {
     shortest: Option<Duration>,
     /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
     pub(crate) held_until: Instant,
+    /// While a learner catches up.
+    chase: Option<Box<Chase>>,
 }
 
 impl Rounds {
@@ -86,6 +92,11 @@ impl Rounds {
             self.shortest = Some(self.shortest.map_or(took, |best| took.min(forgotten(best))));
             self.under_way.pop_front();
         }
+    }
+
+    /// The state has reached `index`.
+    pub(crate) fn applied(&mut self, now: Instant, index: u64) {
+        self.chase.iter_mut().for_each(|chase| chase.applied(now, index));
     }
 
     /// Whether another may begin with so many writes; everything up to `commit` is committed.
@@ -136,7 +147,7 @@ impl Node {
         };
         let due: Vec<GroupId> = self.gathered.0.iter().filter(due).map(|(id, _)| *id).collect();
         for id in due {
-            if self.waits_for_copy(now, id) {
+            if self.holds_back(now, id) {
                 continue;
             }
             let waiting = self.gathered.0.remove(&id).expect("just seen");
@@ -150,27 +161,33 @@ impl Node {
         if self.gathered.0.get(&id).is_some_and(|waiting| waiting.scripts)
             && self.groups[&id].rounds.held_until <= now.mono
             && self.groups[&id].may_rehearse(self.config.planted)
-            && !self.waits_for_copy(now, id)
+            && !self.holds_back(now, id)
         {
             let waiting = self.gathered.0.remove(&id).expect("just seen");
             self.begin_round(now, id, waiting, out);
         }
     }
 
-    /// Whether a round that is due lets a copy catch up first.
-    fn waits_for_copy(&mut self, now: Now, id: GroupId) -> bool {
-        if !self.groups.get(&id).is_some_and(|it| it.raft.is_leading() && self.outruns_copy(it)) {
+    /// Whether a round that is due lets a copy or a learner catch up first.
+    fn holds_back(&mut self, now: Now, id: GroupId) -> bool {
+        let Some(group) = self.groups.get_mut(&id).filter(|it| it.raft.is_leading()) else {
+            return false;
+        };
+        let rest = group.rest(now.mono, self.config.election.0);
+        let rest = rest.filter(|_| !self.config.planted.is(Mutant::OutrunLearner));
+        let outruns = self.outruns_copy(&self.groups[&id]);
+        if !outruns && rest.is_none() {
             return false;
         }
         let waiting = self.gathered.0.get_mut(&id).expect("it is due");
         let patience = self.config.request_timeout / PATIENCE;
         let until = *waiting.patient_until.get_or_insert(now.mono + patience);
         if now.mono < until {
-            self.timers.no_later(Timer::Rounds, until);
+            self.timers.no_later(Timer::Rounds, rest.map_or(until, |rest| rest.min(until)));
             return true;
         }
         let keys = self.groups.get_mut(&id).and_then(|group| group.machine.keys_mut());
-        if !self.config.planted.is(Mutant::NoPardon) {
+        if outruns && !self.config.planted.is(Mutant::NoPardon) {
             keys.expect("they are copied").db.pardon_writers();
         }
         false
@@ -202,7 +219,9 @@ impl Node {
                 Ok(_) => {
                     term = Some(group.raft.term());
                     let bytes = usize::try_from(self.logged - logged).expect("they are in memory");
-                    group.rounds.under_way.push_back((group.raft.last_index(), now.mono, bytes));
+                    let last = group.raft.last_index();
+                    group.rounds.under_way.push_back((last, now.mono, bytes));
+                    group.rounds.chase.iter_mut().for_each(|chase| chase.proposed(now.mono, last));
                     group.rounds.bytes += bytes;
                 }
                 Err(_) => group.forwarded.clear(), // All that was appended belongs to a term that is over.
@@ -229,6 +248,15 @@ impl Group {
         let is_last = self.machine.applied() == self.raft.last_index();
         let is_last = is_last || planted.is(Mutant::RehearseEarly);
         is_last && self.raft.is_leading() && self.machine.rehearses()
+    }
+
+    /// Until when its writers give way to a learner.
+    fn rest(&mut self, now: Instant, timeout: Duration) -> Option<Instant> {
+        // No sooner: one that falls silent now and then would be on trial for ever.
+        self.rounds.chase.take_if(|_| self.raft.configuration().learners.is_empty());
+        let gap = Gap { matched: self.raft.last_learner(now)?, last: self.raft.last_index() };
+        let begin = || Box::new(Chase::new(now, gap, timeout));
+        self.rounds.chase.get_or_insert_with(begin).rest(now, gap)
     }
 
     /// The core has committed more.

@@ -9,7 +9,7 @@ use crate::heat::Heat;
 use crate::machine::Machine;
 use crate::message::Replica;
 use crate::proposal::Body;
-use crate::snapshot::{Kept, View};
+use crate::snapshot::{Kept, Line, View};
 use crate::spool::Spool;
 use crate::staging::Staging;
 use alloc::collections::{BTreeSet, VecDeque};
@@ -49,10 +49,8 @@ pub struct Group {
     pub(crate) tick: Option<u64>,
     /// The frozen view, if a snapshot is being written or sent.
     pub(crate) view: Option<Box<View>>,
-    /// A follower and its transfer, which get the next one.
-    pub(crate) awaits_view: Option<(NodeId, u64)>,
-    /// A transfer was given up since its last snapshot.
-    pub(crate) was_outrun: bool,
+    /// Who waits for the next.
+    pub(crate) line: Line,
     /// The snapshot being received.
     pub(crate) staging: Option<Box<Staging>>,
     /// Entries that have left memory while a follower lacks them.
@@ -217,8 +215,7 @@ impl Group {
             rounds: Rounds::default(),
             tick: None,
             view: None,
-            awaits_view: None,
-            was_outrun: false,
+            line: Line::default(),
             staging: None,
             spool: None,
             unnoted: 0,

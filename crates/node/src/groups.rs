@@ -325,6 +325,7 @@ impl Node {
 
     fn applied(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let group = self.groups.get_mut(&id).expect("just applied");
+        group.rounds.applied(now.mono, group.machine.applied());
         if group.tick.is_some_and(|index| index <= group.machine.applied()) {
             group.tick = None;
         }

@@ -137,7 +137,7 @@ impl Node {
         self.give_up_rebuild(id, out);
         let lost = self.damaged.remove(&id).map(|lost| lost.info);
         self.said.retain(|(said, _)| *said != id);
-        for timer in [Timer::Raft(id), Timer::Expiry(id), Timer::Backup(id)] {
+        for timer in [Timer::Raft(id), Timer::Expiry(id), Timer::Backup(id), Timer::Rebuild(id)] {
             self.timers.set(timer, None);
         }
         if self.groups.contains_key(&id) {

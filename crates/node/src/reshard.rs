@@ -215,7 +215,7 @@ impl Progress {
             Step::CopyAnew => {
                 let Some(Reply::Int(epoch)) = reply else { return None };
                 let anew = Progress::new(epoch.unsigned_abs(), Step::CloseNew, self.crowd);
-                *self = Progress { hurries: self.hurries, ..anew };
+                *self = Progress { hurries: self.hurries, is_busy: self.is_busy, ..anew };
                 Step::CloseNew
             }
             Step::Write(..) | Step::Renew { .. } if reply.is_some_and(Reply::is_error) => {

@@ -5,12 +5,15 @@
 //! mark is durable, and because the log keeps the order, the chunks are then durable as well. A chunk follows
 //! when the one before it is durable, so a snapshot never holds more than one chunk of the log's bandwidth.
 
+mod line;
+
 use crate::api::{Config, Event};
 use crate::backup::BackedUp;
 use crate::machine::Machine;
 use crate::message::{Content, GroupId, Record};
 use crate::seal::Chunks;
 use crate::state::Node;
+pub(crate) use line::{Claimant, Line};
 use protocol::{Effects, Input};
 use raft::Mark;
 use stdx::{Bytes, Instant, Mutant, NodeId, Now, Position, WallClock};
@@ -78,7 +81,7 @@ impl View {
     }
 
     /// The next chunk is due, and the group's log is so long: how large it is to be.
-    fn pace(&mut self, now: Now, logged: usize, config: &Config) {
+    pub(crate) fn pace(&mut self, now: Now, logged: usize, config: &Config) {
         if self.made.is_some() {
             return; // It was due before, and has waited for the engine.
         }
@@ -177,7 +180,6 @@ impl Node {
         let (served, sent) = (&group.info.keyspace, *sent);
         let (keyspace, node) = (served.name.clone(), served.node_of(*to));
         Node::event(out, Event::Outrun { keyspace, node, sent, logged });
-        group.was_outrun = true;
         group.view = None;
         group.machine.thaw();
     }
@@ -186,6 +188,7 @@ impl Node {
         let chunk_bytes = self.config.chunk_bytes;
         let group = self.groups.get_mut(&id).expect("frozen groups exist");
         assert!(group.view.is_none(), "two views of one group");
+        group.line.serve(purpose);
         let mark = group.applied_mark();
         let header = group.machine.freeze();
         // A table on disk has yet to read its first chunk, but it has one if it has a key, or a part of one.
@@ -273,19 +276,13 @@ impl Node {
             self.create_quorums(now, out); // Some wait for it.
             self.save_users(out);
         }
-        self.pass_view_on(now, id, out);
     }
 
-    /// Under load the next snapshot of our own may be due before the core asks again, and so every time. But a follower
-    /// that is outrun again and again leaves a gap for backups.
-    fn pass_view_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let group = self.groups.get_mut(&id).expect("its snapshot is written");
-        if !core::mem::take(&mut group.was_outrun)
-            && let Some((to, transfer)) = group.awaits_view
-            && !self.config.planted.is(Mutant::HogView)
-        {
-            self.need_chunk(now, id, (to, transfer, 0), out);
-        }
+    /// Whether the group's next view is for `who`, who stands in line from now on.
+    pub(crate) fn is_next(&mut self, now: Now, id: GroupId, who: Claimant) -> bool {
+        let until = now.mono + self.config.election.1 * 2;
+        let line = &mut self.groups.get_mut(&id).expect("just seen").line;
+        self.config.planted.is(Mutant::HogView) || line.join(who, now.mono, until)
     }
 
     /// The group starts from a snapshot now: what is older may go once the mark is durable.
@@ -346,8 +343,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let purpose = Purpose::Send { to, transfer };
-        let Some(group) = self.groups.get_mut(&id) else { return }; // Damaged while it waited.
-        group.awaits_view.take_if(|(whom, _)| *whom == to);
+        let Some(group) = self.groups.get(&id) else { return }; // Damaged while it waited.
         if seq == 0 && group.raft.term_at(group.machine.applied()).is_none() {
             // The log does not reach back to the state. The core would refuse it and ask again at once, for ever.
             return;
@@ -355,33 +351,28 @@ impl Node {
         if group.raft.is_witness(to) {
             return self.send_mark(now, id, (to, transfer), out);
         }
+        let viewed = group.view.as_deref().map(|view| view.purpose);
+        let has_view = viewed == Some(purpose);
+        if !has_view
+            && matches!(viewed, Some(Purpose::Send { to: whom, .. }) if whom == to)
+            && !self.config.planted.is(Mutant::KeepEarlierView)
+        {
+            self.end_view(id); // Of an older transfer, which is over.
+        }
+        // Later than at its first chunk the view is gone: the core starts over.
+        let may_begin = !has_view && seq == 0 && self.is_next(now, id, Claimant::Follower(to));
         let waits = self.must_wait(now, id, (to, transfer, seq));
         let group = self.groups.get_mut(&id).expect("just seen");
-        if waits && group.view.as_deref().is_some_and(|view| view.purpose == purpose) {
+        if waits && has_view {
             group.raft.excuse_transfer(to);
         }
         if waits || group.is_quarantined() {
             return;
         }
-        match group.view.as_deref() {
-            Some(view) if view.purpose == purpose => {}
-            // An older transfer to the same follower is over.
-            Some(View { purpose: Purpose::Send { to: other, .. }, .. }) if *other == to => {
-                group.view = None;
-                group.machine.thaw();
-            }
-            // One view at a time: the core asks again.
-            Some(_) => {
-                group.awaits_view = (seq == 0).then_some((to, transfer)).or(group.awaits_view);
-                return;
-            }
-            None => {}
-        }
-        if self.groups[&id].view.is_none() {
-            if seq != 0 {
-                return; // The view is gone; the core starts over when the follower says so.
-            }
+        if may_begin && group.view.is_none() {
             self.freeze(id, purpose);
+        } else if !has_view {
+            return; // The core asks again.
         }
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let view = group.view.as_mut().expect("just frozen");
@@ -425,7 +416,7 @@ impl Node {
         self.forget_waiting(id, to, transfer);
         let exactly = self.config.planted.is(Mutant::KeepEarlierView);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
-        group.awaits_view.take_if(|(whom, _)| *whom == to);
+        group.line.leave(Claimant::Follower(to));
         if let Some(View { purpose: Purpose::Send { to: whom, transfer: its }, .. }) =
             group.view.as_deref()
             && *whom == to

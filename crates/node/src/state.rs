@@ -113,7 +113,7 @@ pub(crate) enum Timer {
     Request,
     /// Requests without an answer are sent again.
     Retry,
-    /// Writes have waited long enough for a copy.
+    /// Writes have waited long enough for a copy or a learner.
     Rounds,
     /// CLIENT PAUSE ends.
     Pause,
@@ -141,6 +141,8 @@ pub(crate) enum Timer {
     Backup(GroupId),
     /// More of what nobody needs is freed.
     Sweep,
+    /// A replica in quarantine renews its place in the line for its leader's view.
+    Rebuild(GroupId),
 }
 
 impl Node {

@@ -247,7 +247,8 @@ impl Node {
                 Timer::Gossip => self.gossip(now, Input::Deadline, out),
                 Timer::Leaders => self.place_leaders(now, out),
                 Timer::Transfer => self.go_on_sending(now, out),
-                Timer::Sweep => self.sweep(now),
+                Timer::Sweep => {} // When this step ends.
+                Timer::Rebuild(group) => self.rebuild(now, group, out),
                 Timer::Backup(group) => self.drop_view(group, None),
             }
             self.settle(now, out);

@@ -1,14 +1,14 @@
 //! Freeing what was flushed, dropped or replaced, some at a time: in one step a few million keys would keep the node
 //! from its heartbeats for longer than its followers wait.
 //!
-//! What waits here does not count as used memory. It goes several times faster than a node takes writes.
+//! What was flushed does not count as used memory. It goes several times faster than a node takes writes.
 
 use crate::group::{Group, PendingRead};
 use crate::machine::Machine;
-use crate::message::Replica;
+use crate::message::{GroupId, Replica};
 use crate::staging::Staging;
 use crate::state::{Node, Timer};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use data::{Db, Flushed};
 use stdx::{Duration, Now, Numbered};
 
@@ -19,19 +19,25 @@ const MOST: usize = 8;
 /// Between two times.
 const PAUSE: Duration = Duration::from_micros(500);
 
-/// What is to be freed, oldest first.
+/// What is to be freed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sweep(VecDeque<Flushed>);
+pub(crate) struct Sweep {
+    /// Oldest first.
+    flushed: VecDeque<Flushed>,
+    /// Whose tables on disk have more in memory than their share: they are tended again after each pause.
+    pub(crate) shrinking: BTreeSet<GroupId>,
+}
 
 impl Sweep {
     /// Takes what FLUSHDB has left in a state.
     pub(crate) fn collect(&mut self, machine: &mut Machine) {
-        self.0.extend(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
+        self.flushed.extend(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
     }
 
     /// Takes states that nobody needs.
     pub(crate) fn discard(&mut self, machines: impl IntoIterator<Item = Machine>) {
-        self.0.extend(machines.into_iter().filter_map(Machine::into_db).flat_map(Db::dissolve));
+        self.flushed
+            .extend(machines.into_iter().filter_map(Machine::into_db).flat_map(Db::dissolve));
     }
 
     /// Takes what has come of a snapshot that is not installed.
@@ -47,7 +53,7 @@ impl Sweep {
     }
 
     pub(crate) fn is_done(&self) -> bool {
-        self.0.is_empty()
+        self.flushed.is_empty() && self.shrinking.is_empty()
     }
 }
 
@@ -57,13 +63,13 @@ impl Node {
         if self.sweep.is_done() || self.timers.get(Timer::Sweep).is_some() {
             return;
         }
-        let waiting = &mut self.sweep.0;
+        let waiting = &mut self.sweep.flushed;
         for _ in 0..PIECES * waiting.len().min(MOST) {
             let Some(oldest) = waiting.front_mut() else { break };
             if !oldest.free_one() {
                 waiting.pop_front();
             }
         }
-        self.timers.set(Timer::Sweep, (!waiting.is_empty()).then_some(now.mono + PAUSE));
+        self.timers.set(Timer::Sweep, (!self.sweep.is_done()).then_some(now.mono + PAUSE));
     }
 }

@@ -13,7 +13,7 @@ use crate::machine::{EXPIRE_PER_ENTRY, Machine};
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Proposal};
 use crate::staging::Staging;
-use crate::state::Node;
+use crate::state::{Node, Timer};
 use alloc::collections::BTreeSet;
 use data::Db;
 use protocol::Effects;
@@ -237,6 +237,7 @@ impl Node {
     pub(crate) fn tend_no_more(&mut self, id: GroupId, out: &mut Effects<Node>) {
         self.lose_track(Some(id));
         self.on_disk.remove(&id);
+        self.sweep.shrinking.remove(&id);
         let group = self.groups.get_mut(&id).expect("served until now");
         self.used -= core::mem::take(&mut group.weight);
         self.engine.strays.extend(core::mem::take(&mut group.tables));
@@ -262,6 +263,9 @@ impl Node {
         if core::mem::replace(&mut self.engine.limit, limit) != limit {
             ids.clone_from(&self.on_disk);
         }
+        if self.timers.get(Timer::Sweep).is_none() {
+            ids.append(&mut self.sweep.shrinking);
+        }
         for id in ids {
             let group = self.groups.get_mut(&id).expect("tended since it was here");
             let mut live = Vec::new();
@@ -269,7 +273,9 @@ impl Node {
             for machine in machines(&mut group.machine, &mut group.staging, &mut group.compared) {
                 live.extend(machine.serial());
                 let Some(db) = machine.table_mut() else { continue };
-                db.trim(limit);
+                if !db.trim_some(limit) {
+                    self.sweep.shrinking.insert(id);
+                }
                 asks.extend(db.take_asks());
             }
             match group.raft.spooled().zip(group.spool.as_mut()) {

@@ -37,6 +37,17 @@ impl Raft {
         leader.followers.get(&id).is_some_and(|progress| self.caught_up(progress, now))
     }
 
+    /// At a leader: where the shortest log ends of the learners that answer, take entries, and have not caught up.
+    pub fn last_learner(&self, now: Instant) -> Option<u64> {
+        let followers = &self.leads()?.followers;
+        let trails = |it: &Progress| {
+            let takes = it.matched > 0 && !matches!(it.flow, Flow::Snapshot(_));
+            takes && now.since(it.heard) < self.config.election.1 && !self.caught_up(it, now)
+        };
+        let learners = self.configuration().learners.iter().filter_map(|id| followers.get(&id));
+        learners.filter(|it| trails(it)).map(|it| it.matched).min()
+    }
+
     /// Whose agreement counts.
     fn counted(&self) -> Cow<'_, Configuration> {
         if self.config.planted.is(Mutant::CountNewHalfOnly) {

@@ -335,7 +335,7 @@ pub enum Mutant {
     ChangeBeforeStored,
     /// node: the view of a transfer that was begun anew stays frozen when the new one ends.
     KeepEarlierView,
-    /// node: what was logged during a snapshot counts towards the next, which follows before any for a follower.
+    /// node: what was logged during a snapshot counts towards the next, and nobody stands in line for a view.
     HogView,
     /// node: a request whose deadline passes is never answered.
     ExpireSilently,
@@ -479,6 +479,8 @@ pub enum Mutant {
     RebuildOutrunsEngine,
     /// node: the log that was there when a transfer of a large table began counts against it.
     TransferPaysForLog,
+    /// node: writers do not give way to a learner that does not gain on them.
+    OutrunLearner,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

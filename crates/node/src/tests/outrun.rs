@@ -255,3 +255,55 @@ fn chunks_do_not_grow_where_they_are_slow_to_leave() {
     trio.turns(5_000);
     assert!(trio.received(lagging));
 }
+
+/// A table on disk goes from one replica to two. Its leader, and the learner, which is far behind.
+fn with_a_learner(planted: Planted) -> (Trio, usize, usize) {
+    let mut trio = Trio::with(1 << 20, |n| {
+        on_disk(Config { planted, snapshot_bytes: 512 << 10, ..config(n) })
+    });
+    trio.turns(2_000);
+    let (leader, learner) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+    let alone = format!("KEYSPACE MOVE default TO {}", leader + 1);
+    assert_eq!(trio.run(leader, 1, &[&alone]), "+OK");
+    trio.turns(2_000);
+    trio.sets(leader, 1_000);
+    assert!(trio.run(leader, 1, &[&format!("{alone} {}", learner + 1)]).starts_with("+OK"));
+    (trio, leader, learner)
+}
+
+impl Trio {
+    /// One client writes for so long, while the syncs of `slow` take so long; how often.
+    fn writes_beside(&mut self, leader: usize, (slow, sync): (usize, u64), turns: u64) -> u64 {
+        let before = self.applied(leader);
+        for _ in 0..turns {
+            self.stuck = Some(slow);
+            self.turn();
+            if (self.now / 1_000_000).is_multiple_of(sync) && self.waiting.is_some() {
+                self.unstick();
+            }
+            if !self.nodes[leader].0.core().waits(ConnId(1)) {
+                let commands = vec![args(&format!("SET k0 {}", "v".repeat(600)))];
+                self.ask(leader, Request::Commands { conn: ConnId(1), commands });
+            }
+        }
+        self.applied(leader) - before
+    }
+}
+
+#[test]
+fn writers_give_way_to_a_learner_that_does_not_gain() {
+    for (planted, voters) in [(Planted::NONE, 2), (Planted::one(Mutant::OutrunLearner), 1)] {
+        let (mut trio, leader, learner) = with_a_learner(planted);
+        let writes = trio.writes_beside(leader, (learner, 200), 4_000);
+        assert!(writes > 1_300, "{writes} of 2,000");
+        trio.writes_beside(leader, (learner, 200), 8_000);
+        assert_eq!(trio.group(leader).raft.voters().len(), voters);
+    }
+}
+
+#[test]
+fn but_not_for_long_if_that_is_in_vain() {
+    let (mut trio, leader, learner) = with_a_learner(Planted::NONE);
+    let [tried, then] = [12_000, 4_000].map(|it| trio.writes_beside(leader, (learner, 1_000), it));
+    assert!((1_500..5_500).contains(&tried) && then == 2_000, "{tried} of 6,000, {then} of 2,000");
+}

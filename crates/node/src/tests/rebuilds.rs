@@ -107,7 +107,7 @@ fn a_full_replica_lets_a_new_leader_begin() {
 /// There is no spool: it may need a snapshot afterwards.
 #[test]
 fn so_is_a_busy_table_in_memory() {
-    let mut trio = Trio::with(256 << 10, |n| Config { chunk_bytes: 20, ..small(4096)(n) });
+    let mut trio = Trio::with(256 << 10, |n| Config { chunk_bytes: 4, ..small(4096)(n) });
     (0..600).for_each(|key| assert_eq!(trio.run(0, 1, &[&format!("SET s{key} v")]), "+OK"));
     trio.turns(10_000);
     let leader = trio.led_by().expect("one leads");

@@ -100,3 +100,17 @@ fn what_has_come_of_a_rebuild_that_is_given_up() {
     let counts = trio.sweeps(2_000);
     assert!(counts[follower] >= 3 && trio.group(follower).is_quarantined(), "{counts:?}");
 }
+
+#[test]
+fn the_cache_of_an_idle_table_that_has_to_share_it() {
+    let tables = crate::TablesConfig { memory: 0, cache: 4 << 20 };
+    let mut trio = Trio::with(1 << 20, |n| Config { tables, ..super::on_disk(roomy(n)) });
+    trio.fill(0, "k");
+    trio.turns(10_000);
+    let cached = |trio: &Trio| trio.group(0).machine.in_memory();
+    assert!(cached(&trio) > tables.cache * 3 / 4);
+    trio.commands(0, 1, &["KEYSPACE CREATE orders TABLE disk"]);
+    let counts = trio.sweeps(500);
+    assert!(counts.iter().all(|turns| *turns > 10), "{counts:?}");
+    assert!(cached(&trio) <= tables.cache / 2);
+}

@@ -212,8 +212,10 @@ fn stays_frozen(planted: Planted) -> bool {
     trio.cut = None;
     let is_frozen = |trio: &Trio| trio.nodes[leader].0.core().groups[&DEFAULT_GROUP].view.is_some();
     trio.loses = |it| matches!(it, Content::Raft { message: Message::ChunkAck { .. }, .. });
-    trio.turns(4_000); // For longer than the core goes on trying.
-    assert!(is_frozen(&trio) && !trio.received(lagging));
+    trio.turns(2_000);
+    assert!(is_frozen(&trio));
+    trio.turns(2_000); // For longer than the core goes on trying.
+    assert!(!trio.received(lagging));
     trio.cut = Some(NodeId(leader as u64 + 1));
     trio.turns(1_000);
     is_frozen(&trio)
@@ -226,8 +228,8 @@ fn a_view_ends_with_the_last_transfer_to_its_follower() {
 }
 
 /// More is written during each snapshot of a table on disk than calls for the next, at a leader that keeps its log for
-/// backups: whether a follower gets one in the meantime.
-fn is_served_between_snapshots(planted: Planted) -> bool {
+/// backups. Who leads, and who has missed all of it.
+fn never_without_a_view(planted: Planted) -> (Trio, usize, usize) {
     let mut trio = Trio::with(64 << 10, |n| on_disk(Config { planted, ..small(32 << 10)(n) }));
     trio.sets(0, 1);
     let leader = trio.led_by().expect("one leads");
@@ -238,17 +240,78 @@ fn is_served_between_snapshots(planted: Planted) -> bool {
         trio.run(leader, 1, &[&format!("SET long{key} {}", "v".repeat(300))]);
     }
     trio.sets(leader, 600);
-    trio.cut = None;
-    (0..200).any(|_| {
-        trio.sets(leader, 10);
-        trio.received(lagging)
-    })
+    (trio, leader, lagging)
 }
 
 #[test]
 fn snapshots_of_a_busy_table_leave_room_for_a_follower() {
-    assert!(is_served_between_snapshots(Planted::NONE));
-    assert!(!is_served_between_snapshots(Planted::one(Mutant::HogView)));
+    for planted in [Planted::NONE, Planted::one(Mutant::HogView)] {
+        let (mut trio, leader, lagging) = never_without_a_view(planted);
+        trio.cut = None;
+        let is_served = (0..200).any(|_| {
+            trio.sets(leader, 10);
+            trio.received(lagging)
+        });
+        assert_eq!(is_served, planted == Planted::NONE);
+    }
+}
+
+impl Trio {
+    fn gets_view(&mut self, n: usize) -> bool {
+        !self.run(n, 2, &["ATOLL BACKUP BEGIN default"]).starts_with("-TRYAGAIN")
+    }
+
+    /// One backup follows the other at once; whether `done` within two seconds.
+    fn amid_backups(&mut self, n: usize, done: impl Fn(&Trio) -> bool) -> bool {
+        (0..4).any(|_| {
+            self.turns(490);
+            self.run(n, 2, &["ATOLL BACKUP END"]);
+            self.gets_view(n);
+            done(self)
+        })
+    }
+}
+
+#[test]
+fn a_backup_waits_for_one_snapshot_at_most() {
+    let (mut trio, leader, _) = never_without_a_view(Planted::NONE);
+    for _ in 0..5 {
+        while trio.group(leader).view.is_none() {
+            trio.sets(leader, 1);
+        }
+        let before = trio.group(leader).snapshots;
+        while trio.group(leader).snapshots == before {
+            assert!(!trio.gets_view(leader) || trio.group(leader).snapshots > before);
+            trio.sets(leader, 5);
+        }
+        // It calls for the next at once.
+        trio.run(leader, 1, &[&format!("SET k0 {}", "v".repeat(40_000))]);
+        assert!(trio.group(leader).view.as_ref().is_none_or(|view| view.is_backup()));
+        trio.run(leader, 2, &["ATOLL BACKUP END"]);
+    }
+}
+
+#[test]
+fn a_follower_is_served_amid_backups_and_a_rebuild_after_one() {
+    for planted in [Planted::NONE, Planted::one(Mutant::HogView)] {
+        let mut trio = Trio::with(64 << 10, |n| Config { planted, ..small(4096)(n) });
+        trio.turns(2_000);
+        let (leader, other) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+        trio.cut = Some(NodeId(other as u64 + 1));
+        trio.sets(leader, 200);
+        trio.turns(500);
+        assert!(trio.gets_view(leader));
+        trio.cut = None;
+        assert_eq!(trio.amid_backups(leader, |it| it.received(other)), planted == Planted::NONE);
+        trio.run(leader, 2, &["ATOLL BACKUP END"]);
+        trio.turns(2_000);
+        assert!(trio.gets_view(leader));
+        trio.accuse(other, leader);
+        trio.turns(100);
+        trio.run(leader, 2, &["ATOLL BACKUP END"]);
+        trio.turns(600);
+        assert!(!trio.group(other).is_quarantined(), "it has not asked again");
+    }
 }
 
 /// A leader that has just started applies a long log, a part in each turn; what is committed leaves memory sooner.

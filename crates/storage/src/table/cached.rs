@@ -33,6 +33,11 @@ const OVERHEAD: u64 = 128;
 /// So many places of the ring are looked at in one step, at most, to find the stale ones: more than a batch has keys.
 const SWEPT: usize = 2 * (UNDER_WAY / OVERHEAD) as usize;
 
+/// The hand of the clock passes so many places in a step, and [`EAGER`] for each key that may have come since the last.
+/// A whole round, because all keys are used or the limit has fallen, takes longer than followers wait for a leader.
+const PASSED: u64 = 256;
+const EAGER: u64 = 4;
+
 /// Where a key in memory stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -93,6 +98,8 @@ pub struct CachedTable<E> {
     limit: u64,
     /// So much more may be unwritten, because the limit has fallen: writers go on at half of the engine's speed.
     grace: u64,
+    /// How much was in memory when the last step ended.
+    trimmed: u64,
     queue: Queue<E>,
     sent: VecDeque<Batch>,
     /// Clean keys, in the order in which the hand of the clock meets them (Corbató 1968). A place that its
@@ -132,6 +139,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             pristine: true,
             limit: u64::MAX,
             grace: 0,
+            trimmed: 0,
             queue: Queue::new(),
             sent: VecDeque::new(),
             ring: VecDeque::new(),
@@ -302,6 +310,11 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     /// The step is over: forgets what was loaded by position, writes if much is dirty, and brings what is in
     /// memory below `limit` bytes as far as it is clean.
     pub fn trim(&mut self, limit: u64) {
+        while !self.trim_some(limit) {}
+    }
+
+    /// As [`CachedTable::trim`], in a time that goes by what the step has brought into memory. Whether it is done.
+    pub fn trim_some(&mut self, limit: u64) -> bool {
         if limit != self.limit && self.limit < u64::MAX && !self.planted.is(Mutant::ShrinkAtOnce) {
             let needed = (self.costs.dirty + self.costs.sent).saturating_sub(limit / 2);
             self.grace = needed.min(self.limit.saturating_add(self.grace).saturating_sub(limit));
@@ -309,13 +322,21 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         self.limit = limit;
         self.seen.clear();
         self.sweep();
-        if self.costs.all() <= limit && self.costs.dirty <= limit / 4 {
-            return;
-        }
-        while self.costs.dirty > limit / 8 && self.has_room() {
+        let is_tight = self.costs.all() > limit || self.costs.dirty > limit / 4;
+        while is_tight && self.costs.dirty > limit / 8 && self.has_room() {
             self.send(self.window() / 2);
         }
-        while self.costs.all() > limit {
+        self.evict(PASSED + EAGER * self.costs.all().saturating_sub(self.trimmed) / OVERHEAD);
+        self.trimmed = self.costs.all();
+        self.trimmed <= limit || self.ring.is_empty()
+    }
+
+    /// Moves the hand of the clock until all fits, by so many places at most.
+    fn evict(&mut self, places: u64) {
+        for _ in 0..places {
+            if self.costs.all() <= self.limit {
+                break;
+            }
             if self.planted.is(Mutant::EvictUnwritten)
                 && let Some((key, _)) = self.queue.pop()
             {

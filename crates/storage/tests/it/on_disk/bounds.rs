@@ -211,3 +211,19 @@ fn a_load_that_is_answered_after_a_clearing_brings_no_key_back() {
     while rig.hear() {}
     assert_eq!(rig.table.get(&key(0)).ready(), None);
 }
+
+#[test]
+fn a_step_evicts_in_proportion_to_what_it_has_brought() {
+    let mut rig = Rig::cold(Planted::NONE, 8_000, 1);
+    let load = |rig: &mut Rig, keys| {
+        assert!(rig.table.want(&named(keys), &mut Vec::new).is_err() && rig.hear());
+    };
+    load(&mut rig, 0..4_000);
+    let all = rig.table.in_memory();
+    assert!(rig.table.trim_some(all));
+    // All are used: the hand goes round once, and then half of the way.
+    let steps = (0..100).take_while(|_| !rig.table.trim_some(all / 2)).count();
+    assert_eq!((steps, rig.table.in_memory()), (6_000 / 256, all / 2));
+    load(&mut rig, 4_000..8_000);
+    assert!(rig.table.trim_some(all / 2), "loads outrun the hand");
+}
