@@ -167,7 +167,7 @@ impl Node {
         }
         let again = group.view.as_ref().is_some_and(|view| view.serves(backup));
         let is_taken = group.view.is_some();
-        if !again && (!self.is_next(now, id, Claimant::Backup) || is_taken) {
+        if !again && (!self.queue_for_view(now, id, Claimant::Backup) || is_taken) {
             return Err(Reply::err(
                 "TRYAGAIN another snapshot or backup of the keyspace is under way",
             ));

@@ -25,7 +25,7 @@
 //! | `clocks` | whose clock is wrong, and what is kept from it |
 //! | `rates` | whose clock runs too fast or too slow for leases |
 //! | `evidence` | ATOLL EVIDENCE: what a reply rests on |
-//! | `gather` | writes of one turn, proposed together |
+//! | `gather` | writes of one turn, proposed together; when they give way to a copy or a learner |
 //! | `absent` | clients that wait at gateways which are gone |
 //! | `notify` | changes of keys are published |
 //! | `expiry` | a leader commits the time when a key is due |
@@ -33,11 +33,11 @@
 //! | `repair` | a damaged replica is replaced by a new one |
 //! | `vacate` | what stands in a part of the log that cannot be read back is written anew |
 //! | `compaction` | when a snapshot is due, and how much log stays in memory |
-//! | `snapshot`, `staging` | written and sent, received; which records may go |
+//! | `snapshot`, `staging` | written and sent, received; who is next; which records may go |
 //! | `spool` | entries on disk, for followers that are far behind a table that is there too |
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
 //! | `witness` | a replica with a vote and a log, and no keys |
-//! | `sweep` | what was flushed, dropped or replaced is freed some at a time |
+//! | `sweep` | what was flushed, dropped, replaced or evicted is freed some at a time |
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |

@@ -278,8 +278,8 @@ impl Node {
         }
     }
 
-    /// Whether the group's next view is for `who`, who stands in line from now on.
-    pub(crate) fn is_next(&mut self, now: Now, id: GroupId, who: Claimant) -> bool {
+    /// Puts `who` in line for the group's next view, or renews its place; whether it is the first.
+    pub(crate) fn queue_for_view(&mut self, now: Now, id: GroupId, who: Claimant) -> bool {
         let until = now.mono + self.config.election.1 * 2;
         let line = &mut self.groups.get_mut(&id).expect("just seen").line;
         self.config.planted.is(Mutant::HogView) || line.join(who, now.mono, until)
@@ -360,7 +360,8 @@ impl Node {
             self.end_view(id); // Of an older transfer, which is over.
         }
         // Later than at its first chunk the view is gone: the core starts over.
-        let may_begin = !has_view && seq == 0 && self.is_next(now, id, Claimant::Follower(to));
+        let may_begin =
+            !has_view && seq == 0 && self.queue_for_view(now, id, Claimant::Follower(to));
         let waits = self.must_wait(now, id, (to, transfer, seq));
         let group = self.groups.get_mut(&id).expect("just seen");
         if waits && has_view {
@@ -411,7 +412,7 @@ impl Node {
     }
 
     /// A transfer is over: nobody wants its view any more. Nor that of one before it to the same follower, which is
-    /// still there if this one had to wait for its first chunk: it would keep every other follower from a snapshot.
+    /// still there if this one never came to stand in line: it would keep every other follower from a snapshot.
     pub(crate) fn transfer_over(&mut self, id: GroupId, to: NodeId, transfer: u64) {
         self.forget_waiting(id, to, transfer);
         let exactly = self.config.planted.is(Mutant::KeepEarlierView);

@@ -16,3 +16,18 @@ fn a_short_round_of_many_is_waited_for() {
     assert!(!overlaps(32, 300));
     assert!(overlaps(32, 2_000), "the disk is slow, not the leader");
 }
+
+#[test]
+fn a_rest_is_bounded_and_a_learner_that_gained_nothing_is_tried_again() {
+    let at = |millis: u64| Instant(millis * 1_000_000);
+    let mut chase = Chase::new(at(0), Gap { matched: 1, last: 1 }, Duration::from_millis(300));
+    let mut rest = |began, applied| {
+        chase.proposed(at(began), applied);
+        chase.applied(at(applied), applied);
+        chase.rest(at(applied), Gap { matched: 1, last: applied })
+    };
+    assert_eq!(rest(0, 10), Some(at(40)));
+    assert_eq!(rest(100, 900), Some(at(1_200)));
+    assert_eq!([rest(10_000, 10_010), rest(59_000, 59_010), rest(60_000, 60_010)], [None; 3]);
+    assert_eq!(rest(60_010, 60_020), Some(at(60_050)));
+}
