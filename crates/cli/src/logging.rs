@@ -38,9 +38,10 @@ pub(crate) fn start(flags: Log, level: Level, format: Format) {
         Level::Info => LevelFilter::INFO,
         Level::Debug => LevelFilter::DEBUG,
     };
+    server::stderr::detach();
     let log = tracing_subscriber::fmt()
         .with_max_level(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(|| server::stderr::Stderr)
         .with_thread_names(true)
         .with_target(false);
     match flags.log_format.unwrap_or(format) {

@@ -50,6 +50,7 @@ mod whole;
 
 use args::{Args, Command};
 use clap::Parser;
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::process::ExitCode;
 
 /// Why a command failed, as one text for people.
@@ -58,10 +59,12 @@ pub(crate) type Failure = String;
 fn main() -> ExitCode {
     stop_at_a_failed_invariant();
     memory::keep_what_is_free();
-    run(arguments()).unwrap_or_else(|failure| {
+    let code = run(arguments()).unwrap_or_else(|failure| {
         out::error(&failure);
         ExitCode::FAILURE
-    })
+    });
+    server::stderr::drain();
+    code
 }
 
 fn run(args: Args) -> Result<ExitCode, Failure> {
@@ -105,11 +108,16 @@ fn arguments() -> Args {
 /// A panicked replica must stop, not limp: the process ends where it panicked. Only a simulated node's panic
 /// is a verdict, and unwinds to whoever runs the seed (docs/decisions/2026-11-24-panics-unwind.md).
 fn stop_at_a_failed_invariant() {
-    let say = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |info| {
+    std::panic::set_hook(Box::new(|info| {
         if !swarm::running() {
-            say(info);
-            std::process::abort();
+            // The usual hook would wait for standard error, and the other threads go on meanwhile.
+            let thread = std::thread::current();
+            out::error(&format!("thread '{}' {info}", thread.name().unwrap_or_default()));
+            let trace = Backtrace::capture();
+            if trace.status() == BacktraceStatus::Captured {
+                out::error(&format!("stack backtrace:\n{trace}"));
+            }
+            server::stderr::abort();
         }
     }));
 }

@@ -15,5 +15,5 @@ pub(crate) fn note(text: fmt::Arguments<'_>) {
 
 /// Why the command failed, on stderr.
 pub(crate) fn error(text: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "atoll: {text}");
+    let _ = server::stderr::Stderr.write_all(format!("atoll: {text}\n").as_bytes());
 }

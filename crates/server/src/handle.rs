@@ -293,7 +293,7 @@ impl Drop for Last {
         if std::thread::panicking() {
             // A failed invariant stops the node; in a build that unwinds it would limp on without its shard.
             tracing::error!("a node's thread panicked: stopping the process");
-            std::process::abort();
+            crate::stderr::abort();
         }
         self.progress.set(Stage::Ended);
         self.ended.notify_one();

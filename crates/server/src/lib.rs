@@ -13,7 +13,7 @@
 //! | `shard` | the loop around [`protocol::Host`]: inputs in, actions out, in order |
 //! | `courtesy` | others have the processor first while nobody waits for the node |
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
-//! | `events` | what a node tells its operator |
+//! | `events` | what a node tells its operator; [`stderr`]: the thread that writes it |
 //! | `journal` | the log thread; `scrub`: when it reads the log back |
 //! | `tables` | the thread of the tables on disk |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
@@ -58,6 +58,7 @@ mod peer;
 mod scrub;
 mod shard;
 mod socket;
+pub mod stderr;
 mod tables;
 #[cfg(test)]
 mod tests;

@@ -124,6 +124,8 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     registry.register_with_unit("atoll_log_sync", help, unit, log.seconds);
     let help = "Time for which threads without work stayed awake";
     registry.register_with_unit("atoll_busy_poll", help, Unit::Seconds, ConstCounter::new(polled));
+    let count = ConstCounter::new(crate::stderr::lost());
+    registry.register("atoll_stderr_lost_lines", "Lines that standard error did not take", count);
     scrubbed(&mut registry, log.scrub);
     replicas(&mut registry, &status.replicas);
     heard(&mut registry, &status.peers);

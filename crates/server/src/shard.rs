@@ -427,11 +427,11 @@ impl<P: Served> Turns<P> {
             Output::Neighbours(neighbours) => self.shard.links.follow(neighbours),
             Output::Dismissed => {
                 tracing::warn!("{}", node::OpenError::Dismissed);
-                std::process::exit(0)
+                crate::stderr::exit(0)
             }
             Output::Stop(reason) => {
                 tracing::error!(reason, "this node must not go on: stopping");
-                std::process::exit(1)
+                crate::stderr::exit(1)
             }
         }
     }
@@ -451,7 +451,7 @@ async fn stay_awake(poll: &mut BusyPoll) -> Infallible {
 /// node of a `dev` cluster, since a half-alive process helps nobody find the cause.
 fn fatal(reason: &str) -> ! {
     tracing::error!(reason, "the log failed: stopping at once; nothing unsynced was acknowledged");
-    std::process::abort()
+    crate::stderr::abort()
 }
 
 /// What an engine answered. Without it the state cannot be read: the node stops, and its next start fills the
@@ -459,6 +459,6 @@ fn fatal(reason: &str) -> ! {
 fn heard(answer: Result<Answer, String>) -> Answer {
     answer.unwrap_or_else(|reason| {
         tracing::error!(reason, "a table on disk failed: stopping; the log has all that it held");
-        std::process::abort()
+        crate::stderr::abort()
     })
 }

@@ -83,18 +83,20 @@ pub(crate) struct Process {
 
 impl Process {
     pub(crate) fn start(arguments: &[&str]) -> Process {
+        Process::start_with(arguments, Stdio::piped())
+    }
+
+    fn start_with(arguments: &[&str], err: Stdio) -> Process {
         let mut command = Command::new(ATOLL);
         command.args(arguments).stdin(Stdio::null());
         let mut child = command
             .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
+            .stderr(err)
             .spawn()
             .unwrap_or_else(|e| panic!("cannot start {ATOLL}: {e}"));
         let (out, err) = (Said::default(), Said::default());
-        let listeners = vec![
-            out.listen(child.stdout.take().expect("piped")),
-            err.listen(child.stderr.take().expect("piped")),
-        ];
+        let mut listeners = vec![out.listen(child.stdout.take().expect("piped"))];
+        listeners.extend(child.stderr.take().map(|pipe| err.listen(pipe)));
         Process { child, out, err, listeners }
     }
 
@@ -195,7 +197,7 @@ const FOUNDERS: usize = 3;
 pub(crate) struct Cluster {
     dir: tempfile::TempDir,
     /// Client, peer and http port of each node.
-    ports: Vec<[u16; 3]>,
+    pub(crate) ports: Vec<[u16; 3]>,
     extra: String,
     nodes: Vec<Option<Process>>,
 }
@@ -271,10 +273,15 @@ impl Cluster {
 
     /// Starts a node that is down; does not wait for it.
     pub(crate) fn launch(&mut self, node: usize) {
+        self.launch_with(node, Stdio::piped());
+    }
+
+    /// As [`Cluster::launch`], with this as its standard error.
+    pub(crate) fn launch_with(&mut self, node: usize, err: Stdio) {
         assert!(self.nodes[node - 1].is_none(), "node {node} runs already");
         let path = self.write_config(&format!("node-{node}.toml"), &self.config(node));
         let path = path.to_str().expect("an ordinary path");
-        self.nodes[node - 1] = Some(Process::start(&["serve", "--config", path]));
+        self.nodes[node - 1] = Some(Process::start_with(&["serve", "--config", path], err));
     }
 
     #[track_caller]

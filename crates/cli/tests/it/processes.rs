@@ -17,4 +17,5 @@ mod rebuild;
 mod repair;
 mod restart;
 mod tls;
+mod unheard;
 mod waiting;
