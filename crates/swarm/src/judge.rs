@@ -139,6 +139,14 @@ impl Seen {
         let mut seen: BTreeSet<&[u8]> = BTreeSet::new();
         for op in &self.history.operations {
             let Outcome::Ok(answers) = &op.outcome else { continue };
+            // An acknowledged value that nobody saw may have expired: that is not left out.
+            for part in op.op.iter().filter(|_| !self.expiries.is_empty()) {
+                if let Command::Set(value) | Command::SetNx(value) | Command::GetSet(value) =
+                    &part.command
+                {
+                    seen.insert(value);
+                }
+            }
             for answer in answers {
                 if let Answer::Value(Some(value)) = answer {
                     seen.insert(value);
@@ -209,22 +217,26 @@ impl Seen {
         let value: Bytes = value.clone();
         let parts = vec![Part { key: key.clone(), command: Command::Expire(value) }];
         let least = (op.invoked + nanos(after)).saturating_sub(nanos(error)).max(op.invoked);
-        // Certainly replaced before that, its expiry can do nothing, values being unique, and only costs the
-        // search time.
-        if let (Some(written), Some(times)) = (op.returned, replaced.get(key)) {
-            let after = times.partition_point(|(invoked, _)| *invoked <= written);
-            if times.get(after).is_some_and(|(_, returned)| *returned < least) {
-                return;
-            }
-        }
         let written = op.returned.filter(|_| matches!(op.outcome, Outcome::Ok(_)));
+        let is_replaced_by = |time: u64| {
+            written.zip(replaced.get(key)).is_some_and(|(written, times)| {
+                let after = times.partition_point(|(invoked, _)| *invoked <= written);
+                times.get(after).is_some_and(|(_, returned)| *returned < time)
+            })
+        };
+        // Values are unique: the expiry of one that is replaced does nothing. If it needed a place all the same,
+        // the search would try each subset of such expiries.
+        if is_replaced_by(least) {
+            return;
+        }
+        let due = written.map(|written| (written, written + nanos(after) + nanos(error)));
+        let due = due.filter(|(_, most)| !is_replaced_by(*most));
         // While the write is under way it may happen, but does not count: placed before the write it would do nothing.
-        if written.is_none_or(|written| least <= written) {
+        if due.is_none_or(|(written, _)| least <= written) {
             history.invoked(u64::MAX, parts.clone(), least);
         }
-        if let Some(written) = written {
+        if let Some((written, most)) = due {
             let gone = history.invoked(u64::MAX, parts, least.max(written + 1));
-            let most = written + nanos(after) + nanos(error);
             history.returned(gone, most, Outcome::Ok(vec![Answer::Done]));
         }
     }

@@ -34,6 +34,34 @@ fn a_key_must_expire_although_its_write_took_longer_than_it_was_to_live() {
 }
 
 #[test]
+fn a_key_that_is_replaced_expires_in_its_time_or_not_at_all() {
+    let replaced = |at: u64, found: Option<Bytes>| {
+        let mut seen = Seen::default().then(Command::Set(value("v")), (0, 10), Answer::Done);
+        seen.expiries.push((0, 20));
+        let seen = seen.then(Command::GetSet(value("w")), (at, at + 1), Answer::Value(found));
+        seen.passes(Workload::Expiry)
+    };
+    let times = [16, 18, 30, 33];
+    assert_eq!(times.map(|at| replaced(at, None)), [false, true, true, true]);
+    assert_eq!(times.map(|at| replaced(at, Some(value("v")))), [true, true, true, false]);
+}
+
+/// Seed 342 of `--rot` was judged for minutes.
+#[test]
+fn expiries_of_replaced_values_do_not_multiply_a_search() {
+    let mut seen = Seen::default();
+    for nth in 0..40 {
+        seen.expiries.push((seen.history.len(), 1));
+        seen =
+            seen.then(Command::Set(value(&nth.to_string())), (2 * nth, 2 * nth + 1), Answer::Done);
+    }
+    let seen = seen.then(Command::Del, (80, 81), Answer::Int(1));
+    let seen = seen.then(Command::Exists, (82, 83), Answer::Int(1));
+    let found = seen.judge(Workload::Expiry, Duration::from_millis(200), 10_000).verdict;
+    assert!(matches!(found, Verdict::Unsafe(_)), "{found:?}");
+}
+
+#[test]
 fn a_pipeline_keeps_its_order() {
     let writes = [
         (Workload::Registers, Command::Set(value("1")), Answer::Done, "1"),
