@@ -9,8 +9,8 @@ use tokio::sync::mpsc as wakes;
 
 /// The folder of the tables, within the node's.
 const FOLDER: &str = "tables";
-/// redb keeps at most so many bytes of pages of one table.
-const MOST_PAGES: u64 = 16 << 20;
+/// redb keeps at most so many bytes of pages of one table. A node may have hundreds; the kernel keeps pages for all.
+const MOST_PAGES: u64 = 4 << 20;
 
 /// The shard's end.
 pub(crate) struct TableThread {
@@ -24,7 +24,7 @@ pub(crate) struct TableThread {
 pub(crate) fn engine(options: &NodeOptions) -> Result<Engine<FileDisk>, StartError> {
     let folder = options.dir.join(FOLDER);
     let disk = FileDisk::open(&folder).map_err(StartError::Folder)?;
-    let pages = (options.config.tables.cache / 8).min(MOST_PAGES);
+    let pages = (options.config.tables.cache / 32).min(MOST_PAGES);
     let config = EngineConfig {
         page_bytes: usize::try_from(pages).expect("bounded by a constant"),
         outline: data::outline,

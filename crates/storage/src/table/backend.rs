@@ -6,11 +6,13 @@
 
 use super::shared::Shared;
 use crate::{Disk, DiskError};
+use core::num::NonZeroU32;
+use core::ops::DerefMut;
 use redb::StorageBackend;
 use std::io;
 
 /// What is read, written and checked as one: redb's page.
-const BLOCK: usize = 4096;
+pub(super) const BLOCK: usize = 4096;
 const BLOCK_BYTES: u64 = BLOCK as u64;
 
 /// One file of a disk that several engines share.
@@ -21,11 +23,23 @@ pub(super) struct File<D> {
 }
 
 /// What is known of a file.
+#[derive(Default)]
 struct Blocks {
     /// As redb set it.
     len: u64,
     /// CRC-32C of each block; `None` reads as zeros, whatever the file holds there.
-    sums: Vec<Option<u32>>,
+    sums: Vec<Option<NonZeroU32>>,
+    is_unplugged: bool,
+}
+
+/// What is kept of a [`File`] that redb has taken.
+pub(super) struct Plug(Shared<Blocks>);
+
+impl Plug {
+    /// From now on all reads and writes fail, and none reaches the disk.
+    pub(super) fn pull(&self) {
+        self.0.lock().is_unplugged = true;
+    }
 }
 
 impl<D> std::fmt::Debug for File<D> {
@@ -38,6 +52,10 @@ fn failed(error: DiskError) -> io::Error {
     io::Error::other(error)
 }
 
+fn sum_of(block: &[u8]) -> NonZeroU32 {
+    NonZeroU32::new(crate::crc32c(block)).unwrap_or(NonZeroU32::MAX)
+}
+
 fn index(block: u64) -> usize {
     usize::try_from(block).expect("as many blocks as there are checksums in memory")
 }
@@ -45,16 +63,30 @@ fn index(block: u64) -> usize {
 impl<D: Disk> File<D> {
     /// A new, empty file.
     pub(super) fn new(disk: Shared<D>, name: String) -> File<D> {
-        File { disk, name, blocks: Shared::new(Blocks { len: 0, sums: Vec::new() }) }
+        File { disk, name, blocks: Shared::new(Blocks::default()) }
+    }
+
+    pub(super) fn plug(&self) -> Plug {
+        Plug(self.blocks.clone())
+    }
+
+    fn plugged(&self) -> io::Result<impl DerefMut<Target = Blocks>> {
+        let held = self.blocks.lock();
+        if held.is_unplugged { Err(io::ErrorKind::NotConnected.into()) } else { Ok(held) }
     }
 
     /// Fills `into` with whole blocks from `first` on, if they are what was written.
-    fn read_blocks(&self, sums: &[Option<u32>], first: u64, into: &mut [u8]) -> io::Result<()> {
+    fn read_blocks(
+        &self,
+        sums: &[Option<NonZeroU32>],
+        first: u64,
+        into: &mut [u8],
+    ) -> io::Result<()> {
         self.disk.lock().read_at(&self.name, first * BLOCK_BYTES, into).map_err(failed)?;
         for (at, block) in (first..).zip(into.chunks_exact_mut(BLOCK)) {
             match sums[index(at)] {
                 None => block.fill(0),
-                Some(sum) if sum == crate::crc32c(block) => {}
+                Some(sum) if sum == sum_of(block) => {}
                 Some(_) => {
                     let offset = at * BLOCK_BYTES;
                     let text = format!("{}: offset {offset} is not what was written", self.name);
@@ -79,7 +111,7 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let held = self.blocks.lock();
+        let held = self.plugged()?;
         if offset + out.len() as u64 > held.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -95,7 +127,7 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
 
     /// A [`Disk`] has no verb to cut a file: what was cut reads as zeros when it grows again.
     fn set_len(&self, len: u64) -> io::Result<()> {
-        let mut held = self.blocks.lock();
+        let mut held = self.plugged()?;
         assert!(len.is_multiple_of(BLOCK_BYTES), "redb's files are whole pages");
         let blocks = index(len / BLOCK_BYTES);
         if blocks > held.sums.len() {
@@ -112,7 +144,7 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let mut held = self.blocks.lock();
+        let mut held = self.plugged()?;
         let (first, skip, count) = around(offset, data.len());
         let mut whole = Vec::new();
         let mut blocks = data;
@@ -125,7 +157,7 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
         let at = first * BLOCK_BYTES;
         self.disk.lock().write_at(&self.name, at, blocks).map_err(failed)?;
         for (at, block) in (index(first)..).zip(blocks.chunks_exact(BLOCK)) {
-            held.sums[at] = Some(crate::crc32c(block));
+            held.sums[at] = Some(sum_of(block));
         }
         Ok(())
     }

@@ -5,22 +5,22 @@
 //! written file cannot be served, because no file outlives the process that wrote it. Within a life, every
 //! block that is read back is checked (`backend`).
 
+mod entries;
+mod store;
 mod view;
 
 use super::ask::{Answer, Ask, Needs, Stretch, TableId, Window};
-use super::backend::File;
 use super::hash_of;
 use super::shared::Shared;
 use crate::{Disk, DiskError};
 use core::fmt;
 use core::ops::DerefMut;
-use redb::{Database, ReadOnlyTable, ReadableDatabase, TableDefinition};
+use entries::Entries;
 use std::collections::BTreeMap;
 use stdx::Planted;
-use view::{IMAGES, View};
+use store::Store;
+use view::View;
 
-/// Encoded entries under hash and key.
-const ENTRIES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("entries");
 const HASH: usize = size_of::<u64>();
 /// Files of tables are called so, and a number.
 const PREFIX: &str = "table-";
@@ -67,12 +67,6 @@ pub struct EngineConfig {
     pub outline: fn(&[u8]) -> Option<Vec<u8>>,
     /// The bug a test plants, if any.
     pub planted: Planted,
-}
-
-/// One file, open.
-struct Store {
-    database: Database,
-    file: String,
 }
 
 /// One table.
@@ -153,27 +147,20 @@ impl<D: Disk + Send + 'static> Engine<D> {
     fn open(&mut self) -> Result<Store, EngineError> {
         self.files += 1;
         let file = format!("{PREFIX}{:08}", self.files);
-        let backend = File::new(self.disk.clone(), file.clone());
-        let database = Database::builder()
-            .set_cache_size(self.config.page_bytes)
-            .create_with_backend(backend)?;
-        Ok(Store { database, file })
+        Store::create(self.disk.clone(), file, self.config.page_bytes)
     }
 
     fn held(&mut self, table: TableId) -> Result<&mut Held, EngineError> {
         if !self.tables.contains_key(&table) {
             let store = self.open()?;
-            // An empty table, so that reading needs no question whether there is one.
-            let begun = store.database.begin_write()?;
-            begun.open_table(ENTRIES)?;
-            begun.commit()?;
             self.tables.insert(table, Held { store, view: None });
         }
         Ok(self.tables.get_mut(&table).expect("just put there"))
     }
 
-    fn remove(&mut self, Store { database, file }: Store) -> Result<(), EngineError> {
-        drop(database);
+    fn remove(&mut self, store: Store) -> Result<(), EngineError> {
+        let file = store.file.clone();
+        drop(store);
         self.disk.lock().remove(&file).map_err(EngineError::Disk)
     }
 
@@ -191,7 +178,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
     ) -> Result<(Vec<(Vec<u8>, Option<Vec<u8>>)>, Vec<Window>), EngineError> {
         let outline = self.config.outline;
         let held = &self.held(table)?.store;
-        let entries = held.database.begin_read()?.open_table(ENTRIES)?;
+        let entries = held.entries()?;
         let (needed, mut bytes) = (needs.keys.len(), 0);
         let mut found = Vec::with_capacity(needed + ahead.len());
         for key in needs.keys.into_iter().chain(ahead) {
@@ -222,23 +209,16 @@ impl<D: Disk + Send + 'static> Engine<D> {
         let Held { store, view } = self.held(table)?;
         let view = view.as_ref().filter(|view| view.is_exposed());
         let kept = view.and_then(|view| view.images.as_ref());
-        let keeping = kept.map(|images| images.database.begin_write()).transpose()?;
-        let begun = store.database.begin_write()?;
-        {
-            let mut stored = begun.open_table(ENTRIES)?;
-            let mut images = keeping.as_ref().map(|it| it.open_table(IMAGES)).transpose()?;
-            for (key, entry) in entries {
-                let place = place(hash_of(key), key);
-                let before = match entry {
-                    Some(entry) => stored.insert(place.as_slice(), &**entry)?,
-                    None => stored.remove(place.as_slice())?,
-                };
-                if let Some((view, images)) = view.zip(images.as_mut()) {
-                    view.keep(images, &place, before.as_ref().map(|it| it.value()))?;
-                }
-            }
+        let mut keeping = view.zip(kept.map(Store::images).transpose()?);
+        let mut stored = store.entries()?;
+        for (key, entry) in entries {
+            let place = place(hash_of(key), key);
+            stored.put(&place, entry.as_deref(), |before| match &mut keeping {
+                Some((view, images)) => view.keep(images, &place, before),
+                None => Ok(()),
+            })?;
         }
-        Ok(keeping.into_iter().chain([begun]).try_for_each(|it| it.commit())?)
+        Ok(())
     }
 
     /// A new file instead of the old: no key is looked at, and the disk frees the file when it likes.
@@ -268,14 +248,14 @@ impl<D: Disk + Send + 'static> Engine<D> {
 }
 
 fn window(
-    entries: &ReadOnlyTable<&'static [u8], &'static [u8]>,
+    entries: &Entries<'_>,
     file: &str,
     asked: Stretch,
     outline: fn(&[u8]) -> Option<Vec<u8>>,
 ) -> Result<Window, EngineError> {
     let (mut keys, mut last, mut bytes) = (Vec::new(), asked.from, 0);
     let from = asked.from.to_be_bytes();
-    for stored in entries.range::<&[u8]>(from.as_slice()..)? {
+    for stored in entries.from(&from)? {
         let (at, value) = stored?;
         let hash = hash_at(at.value());
         let full = keys.len() >= asked.count || asked.values.is_some_and(|most| bytes > most);

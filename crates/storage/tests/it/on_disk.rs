@@ -1,6 +1,7 @@
 //! A table on disk, its cache and its engine, against a model; and the bugs that this finds.
 
 mod bounds;
+mod costs;
 
 use sim::SimDisk;
 use std::collections::{BTreeMap, VecDeque};

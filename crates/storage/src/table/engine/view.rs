@@ -4,12 +4,10 @@
 //! A read transaction of redb would be such a view, but while it lasts no page is used again: the file would grow by a
 //! page and more for each write. Images take one entry for each key that is written, in a file that goes with the view.
 
-use super::{ENTRIES, EngineError, HASH, Store};
-use redb::{ReadableDatabase, ReadableTable, Table, TableDefinition};
+use super::store::{Images, Store};
+use super::{EngineError, HASH};
+use redb::ReadableTable;
 use stdx::{Mutant, Planted};
-
-/// What stood in a place when the view began; `None` if nothing did.
-pub(super) const IMAGES: TableDefinition<'_, &[u8], Option<&[u8]>> = TableDefinition::new("images");
 
 /// Keys and encoded entries.
 type Chunk = Vec<(Vec<u8>, Vec<u8>)>;
@@ -39,7 +37,7 @@ impl View {
     /// A write has replaced `before`: keeps it, unless the view has an image of that place or is past it.
     pub(super) fn keep(
         &self,
-        images: &mut Table<'_, &[u8], Option<&[u8]>>,
+        images: &mut Images<'_>,
         place: &[u8],
         before: Option<&[u8]>,
     ) -> Result<(), EngineError> {
@@ -54,13 +52,9 @@ impl View {
     pub(super) fn read(&mut self, live: &Store, max_bytes: usize) -> Result<Chunk, EngineError> {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
         let Some(from) = self.next.take() else { return Ok(chunk) };
-        let table = self.cleared.as_ref().unwrap_or(live).database.begin_read()?;
-        let table = table.open_table(ENTRIES)?;
-        let kept = match &self.images {
-            Some(images) => Some(images.database.begin_read()?.open_table(IMAGES)?),
-            None => None,
-        };
-        let mut entries = table.range::<&[u8]>(from.as_slice()..)?;
+        let table = self.cleared.as_ref().unwrap_or(live).entries()?;
+        let kept = self.images.as_ref().map(Store::images).transpose()?;
+        let mut entries = table.from(&from)?;
         let images = kept.as_ref().map(|kept| kept.range::<&[u8]>(from.as_slice()..));
         let mut images = images.transpose()?.into_iter().flatten();
         let (mut entry, mut image) = (entries.next().transpose()?, images.next().transpose()?);
