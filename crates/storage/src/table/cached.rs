@@ -301,9 +301,10 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         };
     }
 
-    /// More is dirty or under way than `limit`: whoever writes should wait for an answer.
+    /// Three quarters of `limit` are dirty or under way: whoever writes should wait for an answer. Without the
+    /// rest, what is loaded would be evicted before it is used, and the engine fall further behind by loading it again.
     pub fn is_behind(&self, limit: u64) -> bool {
-        self.costs.dirty + self.costs.sent > limit.saturating_add(self.grace)
+        self.costs.dirty + self.costs.sent > (limit - limit / 4).saturating_add(self.grace)
             && !self.sent.is_empty()
     }
 

@@ -4,7 +4,7 @@
 //! Invariant: a load *pins* all keys of its operation until it is answered. A pinned key is in memory and stays there,
 //! or comes with a load that has left. So nobody asks for it again, and one answer brings all keys together.
 
-use super::{CachedTable, Seen, Slot, State, cost, decoded};
+use super::{CachedTable, OVERHEAD, Seen, Slot, State, cost, decoded};
 use crate::table::ask::{Ask, Needs, Stretch, Window};
 use crate::table::{Ticket, Weigh, hash_of};
 use core::cmp::Reverse;
@@ -14,6 +14,8 @@ use wire::Wire;
 
 /// So many keys more than a scan needs are loaded, and an eighth: some may be removed.
 const SPARE: usize = 16;
+/// So many keys may be loaded ahead however small the cache is: the step of their answer can use them.
+const LEAST_AHEAD: usize = 32;
 /// To load so many keys in vain is quicker than to wait until the engine has heard of their removal.
 const FEW_REMOVALS: usize = 4096;
 
@@ -74,9 +76,16 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         }
         let (ticket, needs, mut ahead) = (self.open(pinned), Needs { keys, stretches }, ahead());
         ahead.retain(|key| self.lacks(key));
+        ahead.truncate(self.room_ahead());
         let place = if is_held { self.queue.end() } else { 0 };
         self.ask_at(place, Ask::Load { table, ticket, needs, ahead });
         Err(ticket)
+    }
+
+    /// So many keys of the usual weight take half of what writers leave (`is_behind`): more might not stay until used.
+    fn room_ahead(&self) -> usize {
+        let usual = OVERHEAD + self.bytes / (self.len as u64).max(1);
+        usize::try_from(self.limit / 8 / usual).unwrap_or(usize::MAX).max(LEAST_AHEAD)
     }
 
     fn open(&mut self, pinned: Vec<Bytes>) -> Ticket {

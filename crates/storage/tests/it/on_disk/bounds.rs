@@ -54,6 +54,30 @@ impl Rig {
 }
 
 #[test]
+fn what_is_loaded_ahead_stays_until_it_is_used_although_writers_outrun_the_engine() {
+    const SHARE: u64 = 1 << 20;
+    for waiting in [100, 1_000] {
+        let mut rig = Rig::cold(Planted::NONE, 4_000, 1_000);
+        let mut loaded = Vec::new();
+        for n in 0..4_000 {
+            rig.table.trim(SHARE);
+            while rig.table.is_behind(SHARE) {
+                rig.hear();
+                rig.table.trim(SHARE);
+            }
+            let mut ahead = || named((n + 1..4_000).take(waiting)).keys;
+            if let Err(ticket) = rig.table.want(&named([n]), &mut ahead) {
+                loaded.push(rig.coming());
+                while rig.table.answer(rig.answers.pop_front().unwrap()) != Some(ticket) {}
+            }
+            rig.table.insert(key(n), vec![2; 1_000]);
+        }
+        let (loads, keys) = (loaded.len(), loaded.iter().sum::<usize>());
+        assert!(loads < 50 && keys < 4_400, "{waiting}: {keys} keys in {loads} loads");
+    }
+}
+
+#[test]
 fn a_value_is_loaded_once_however_many_name_it_and_not_at_all_if_it_is_there() {
     for (planted, loaded) in [(Planted::NONE, 1), (Planted::one(Mutant::LoadEachMention), 200)] {
         let mut rig = Rig::cold(planted, 2, 10);
