@@ -49,7 +49,10 @@ impl Node {
         }
         self.note_applied(id, least, out);
         let group = &self.groups[&id];
-        let is_due = outweighs && group.machine.applied() > group.raft.mark().index;
+        // As after a start: a snapshot would leave most of the log where it is, and slow down its being applied.
+        let lags = 2 * group.queue.bytes() as u64 > group.raft.log_bytes() as u64 + group.redone
+            && !planted.is(Mutant::SnapshotUnapplied);
+        let is_due = outweighs && !lags && group.machine.applied() > group.raft.mark().index;
         if is_due && (is_overdue || !group.line.is_reserved(now.mono)) && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }

@@ -419,6 +419,8 @@ pub enum Mutant {
     ForgetRedone,
     /// node: a small, idle group keeps the log until that is four times all states.
     SmallGroupPins,
+    /// node: a snapshot is written for entries that it does not cover.
+    SnapshotUnapplied,
     /// node: what is written while a large table is copied for a backup leaves memory.
     TrimBehindBackup,
     /// node: all that is written while a state is copied for a backup stays in memory, however much it is.

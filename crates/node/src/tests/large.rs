@@ -205,6 +205,36 @@ fn rewritten(planted: Planted, starts: usize) -> u64 {
     written.sum()
 }
 
+/// Of 150 entries that a follower was given faster than it applies them, how many its next snapshot leaves out.
+fn left_of_a_backlog(planted: Planted) -> u64 {
+    let (mut trio, leader, follower) = Trio::with_large_table(LEVEL, planted);
+    trio.cut = None;
+    trio.turns(10_000); // Until its snapshots are over.
+    for key in 0..150 {
+        let commands = vec![[&b"SET"[..], &[key], &[b'v'; 1_000]].into_iter().collect()];
+        trio.ask(leader, Request::Commands { conn: ConnId(1), commands });
+        for _ in 0..50 {
+            trio.turn();
+            trio.engines[follower].1.iter_mut().for_each(|it| it.0 = trio.now + 10_000_000);
+        }
+    }
+    assert!(trio.group(follower).queue.bytes() > 150_000);
+    for _ in 0..1_000 {
+        if let Some(view) = &trio.group(follower).view {
+            return trio.applied(leader) - view.mark.index;
+        }
+        trio.turn();
+    }
+    panic!("no snapshot");
+}
+
+#[test]
+fn a_snapshot_waits_until_it_covers_half_of_the_log() {
+    let ours = left_of_a_backlog(Planted::NONE);
+    let hasty = left_of_a_backlog(Planted::one(Mutant::SnapshotUnapplied));
+    assert!(ours < 90 && hasty > 120, "{ours} and {hasty} entries");
+}
+
 #[test]
 fn a_large_table_is_written_anew_for_a_part_of_itself() {
     let (ours, often) =
