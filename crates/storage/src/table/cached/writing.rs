@@ -18,7 +18,7 @@ use wire::Wire;
 
 /// No table sends more while this much is on its way to the engine: each load waits behind it.
 pub(super) const UNDER_WAY: u64 = 1 << 20;
-/// Below this, commits would cost more than their keys.
+/// Below this, batches would cost more than their keys.
 const LEAST_UNDER_WAY: u64 = 32 << 10;
 
 /// What waits to be sent.
