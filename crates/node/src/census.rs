@@ -1,6 +1,7 @@
 //! What there is, counted as it changes: a node holds thousands of groups, most of them idle, and nothing that it does
 //! in every step or interval may look at all of them.
 
+use crate::contract::TableKind;
 use crate::group::Group;
 use crate::message::GroupId;
 use crate::state::Node;
@@ -54,6 +55,8 @@ pub(crate) struct Census {
     pins: BTreeSet<(u64, GroupId)>,
     /// Bytes that it takes to write all groups anew.
     state: u64,
+    /// Bytes of committed entries that tables on disk have yet to apply.
+    pub(crate) queued: u64,
     /// Groups whose replicas were not all seen to be equal since something changed.
     pub(crate) unsettled: BTreeSet<GroupId>,
     /// The group that the scan of `compare` comes to next.
@@ -67,6 +70,8 @@ pub(crate) struct Counted {
     pin: u64,
     /// What it takes to write it anew.
     pub(crate) bytes: u64,
+    /// Its part of [`Census::queued`].
+    pub(crate) queued: u64,
 }
 
 impl Census {
@@ -104,6 +109,10 @@ impl Census {
         let bytes = group.machine.bytes() + group.carried;
         self.state = self.state - group.counted.bytes + bytes;
         group.counted.bytes = bytes;
+        if group.info.table() == TableKind::Disk {
+            let before = core::mem::replace(&mut group.counted.queued, group.queue.bytes() as u64);
+            self.queued = self.queued - before + group.counted.queued;
+        }
         let pin = group.kept.logged;
         if pin != group.counted.pin {
             self.pins.remove(&(group.counted.pin, id));
@@ -117,6 +126,7 @@ impl Census {
         self.forget_leader(id, group.counted.leader);
         self.pins.remove(&(group.counted.pin, id));
         self.state -= group.counted.bytes;
+        self.queued -= group.counted.queued;
         self.unsettled.remove(&id);
     }
 

@@ -19,7 +19,7 @@ const REBUILD_ROOM: u64 = 2;
 /// applies the log key by key, which takes several times as long as to load as many bytes of a snapshot.
 const REWRITE_PART: u64 = 4;
 
-/// Log of so many bytes stays in memory however small the state is.
+/// Log of so many bytes stays in memory however small the state is, while it is recent (`window`).
 const HOLD: u64 = 16 << 20;
 
 /// A follower that lacks more than this part of the state is served sooner by a snapshot.
@@ -47,7 +47,6 @@ impl Node {
         if is_overdue {
             self.give_up_sending(id, log, out);
         }
-        self.note_applied(id, least, out);
         let group = &self.groups[&id];
         // As after a start: a snapshot would leave most of the log where it is, and slow down its being applied.
         let lags = 2 * group.queue.bytes() as u64 > group.raft.log_bytes() as u64 + group.redone
@@ -72,24 +71,39 @@ impl Node {
 
     /// Tells a group's core which entries stay in memory.
     pub(crate) fn hold_log(&mut self, id: GroupId) {
-        let (room, planted) = (self.log_room(id), self.config.planted);
+        let [room, with_old] = [self.log_room(id), self.room_of_old(id)]
+            .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let planted = self.config.planted;
         let group = self.groups.get_mut(&id).expect("just seen");
-        group.raft.set_hold(usize::try_from(room).unwrap_or(usize::MAX));
+        group.raft.set_hold(room, with_old);
         group.raft.pin(group.fetched_at().filter(|_| !planted.is(Mutant::TrimBehindRebuild)));
     }
 
     /// How many bytes of a group's entries stay in memory.
     fn log_room(&self, id: GroupId) -> u64 {
+        let whole = self.config.snapshot_bytes;
+        self.room_with(id, whole.min(HOLD), whole)
+    }
+
+    /// And how many, where the oldest are not recent. What is kept for backups, a keyspace's partitions share.
+    fn room_of_old(&self, id: GroupId) -> u64 {
+        let partitions = self.groups[&id].info.keyspace.contract.partitions;
+        self.room_with(id, 0, self.config.snapshot_bytes / u64::from(partitions).max(1))
+    }
+
+    /// The room for entries, if it is so many bytes for followers and for backups however small the state is.
+    fn room_with(&self, id: GroupId, for_followers: u64, for_backups: u64) -> u64 {
         let group = &self.groups[&id];
         let state = group.state_in_memory(self.cache_limit());
-        let for_followers = (state / HOLD_PART).max(self.config.snapshot_bytes.min(HOLD));
+        let (for_followers, for_backups) =
+            (for_followers.max(state / HOLD_PART), for_backups.max(state));
         // Who copies a state goes on from there with the entries.
         match group.backed_up {
             _ if group.is_being_rebuilt() => REBUILD_ROOM * self.least(id),
             BackedUp::Never => for_followers,
-            BackedUp::Asked => self.least(id) + for_followers,
+            BackedUp::Asked => for_backups + for_followers,
             BackedUp::Copied if self.config.planted.is(Mutant::HoldWholeBackup) => u64::MAX,
-            BackedUp::Copied => TOO_LONG * self.least(id),
+            BackedUp::Copied => TOO_LONG * for_backups,
         }
     }
 
@@ -107,10 +121,10 @@ impl Node {
     }
 
     /// How long the log of a table on disk may grow before a snapshot; nothing if all of it would be in memory: at a
-    /// start without notes, or without a snapshot to follow them from, or for a backup.
+    /// start without notes, or for a backup.
     fn rewritten_after(&self, id: GroupId) -> u64 {
         let group = &self.groups[&id];
-        let is_redone = self.notes(id) && group.raft.mark().index > 0;
+        let is_redone = self.notes(id) && self.on_disk.contains(&id);
         let is_held = group.backed_up == BackedUp::Copied;
         let waits = is_redone && !is_held && !self.config.planted.is(Mutant::RewriteLargeTable);
         if waits { group.machine.bytes() / REWRITE_PART } else { 0 }

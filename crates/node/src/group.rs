@@ -55,10 +55,12 @@ pub struct Group {
     pub(crate) staging: Option<Box<Staging>>,
     /// Entries that have left memory while a follower lacks them.
     pub(crate) spool: Option<Box<Spool>>,
-    /// Bytes of entries that were committed since the log last said how much is applied.
-    pub(crate) unnoted: u64,
+    /// Bytes of entries that were committed since its last grain (`window`).
+    pub(crate) loose: u64,
+    /// The index of its last note (`recover::redo`).
+    pub(crate) noted: u64,
     /// Bytes of entries behind its last snapshot that its start has applied: the core knows nothing of them.
-    pub(crate) redone: u64,
+    pub redone: u64,
     /// Which records are still needed.
     pub(crate) kept: Kept,
     /// Bytes of entries that followed its last snapshot when that was done.
@@ -218,7 +220,8 @@ impl Group {
             line: Line::default(),
             staging: None,
             spool: None,
-            unnoted: 0,
+            loose: 0,
+            noted: 0,
             redone: 0,
             kept,
             meanwhile: 0,

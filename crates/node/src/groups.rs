@@ -241,10 +241,10 @@ impl Node {
     }
 
     fn committed(&mut self, now: Now, id: GroupId, entries: Vec<Entry>, out: &mut Effects<Node>) {
+        self.slide_window(now, (id, &entries), out);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let entries = Queue::from(entries);
         let bytes = entries.bytes();
-        group.unnoted += bytes as u64;
         group.queue.append(entries);
         group.round_trips(now.mono);
         // Who hands over must answer while it leads, and a move may end its leadership.

@@ -27,6 +27,7 @@
 //! | 11 | the log says how far a table on disk has applied it |
 //! | 12 | the catalog knows of damaged replicas, and has them replaced |
 //! | 13 | a damaged keyspace is dropped amid a move |
+//! | 14 | the log says how far a table in memory has applied it |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -41,7 +42,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 13;
+pub const LEVEL: u16 = 14;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -145,6 +146,8 @@ pub(crate) const APPLIED: u16 = 11;
 pub(crate) const REPAIRS: u16 = 12;
 /// And that the move of a damaged partition does not stand in the way of a drop.
 pub(crate) const DROP_DAMAGED: u16 = 13;
+/// And notes of what a table in memory has applied.
+pub(crate) const APPLIED_IN_MEMORY: u16 = 14;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

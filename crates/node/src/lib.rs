@@ -33,6 +33,7 @@
 //! | `repair` | a damaged replica is replaced by a new one |
 //! | `vacate` | what stands in a part of the log that cannot be read back is written anew |
 //! | `compaction` | when a snapshot is due, and how much log stays in memory |
+//! | `window` | which entries are recent, of all groups together |
 //! | `snapshot`, `staging` | written and sent, received; who is next; which records may go |
 //! | `spool` | entries on disk, for followers that are far behind a table that is there too |
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
@@ -115,6 +116,7 @@ mod tests;
 mod throttle;
 mod user;
 mod vacate;
+mod window;
 mod witness;
 
 pub use api::{

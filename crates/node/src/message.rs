@@ -337,7 +337,7 @@ pub enum Record {
         /// As `machine::Machine` wrote it.
         bytes: Bytes,
     },
-    /// A table on disk has applied so much, so the entries up to there are committed (`recover::redo`).
+    /// A keyspace has applied so much, so the entries up to there are committed (`recover::redo`).
     Applied {
         /// The group.
         group: GroupId,

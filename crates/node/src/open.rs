@@ -203,7 +203,7 @@ pub fn start<D: Disk>(
         batch.push(record.group(), |out| wire::Wire::encode(record, out));
     }
     let mut sorted = Sorted::new(&records);
-    let redoes = engine.is_some() && sorted.plan_redo(&records);
+    let redoes = engine.is_some() && sorted.plan_redo(&config, &outline.notes);
     let mut take =
         |record| sorted.take(&config, record, engine.as_deref_mut()).map_err(OpenError::Table);
     read(&mut log, |record| if record.0 < end { take(record) } else { Ok(()) })?;

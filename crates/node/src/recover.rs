@@ -79,6 +79,7 @@ pub(crate) fn rebuild(
         stopped: false,
         groups: Default::default(),
         census: Default::default(),
+        window: Default::default(),
         effects: Default::default(),
         quorums,
         damaged: BTreeMap::new(),

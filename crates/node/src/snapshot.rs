@@ -226,6 +226,7 @@ impl Node {
         if !self.config.planted.is(Mutant::TrimBehindBackup) {
             self.groups.get_mut(&id).expect("just frozen").backed_up = BackedUp::Copied;
         }
+        self.hold_log(id);
     }
 
     /// Begins one in the own log.

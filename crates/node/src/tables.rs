@@ -18,7 +18,7 @@ use alloc::collections::BTreeSet;
 use data::Db;
 use protocol::Effects;
 use raft::Kind;
-use stdx::{Duration, Instant, Now, Prng};
+use stdx::{Duration, Instant, Mutant, Now, Prng};
 use storage::{Answer, Ask, Needs, Stretch};
 use wire::resp::Reply;
 
@@ -303,10 +303,15 @@ impl Node {
         drop(self.groups.touched());
     }
 
-    /// How many bytes of a group's writes may wait to be applied.
+    /// How many bytes of a group's writes may wait to be applied. Tables on disk wait for one engine: each has what the
+    /// others leave, or its share of the cache.
     pub(crate) fn backlog_limit(&self, id: GroupId) -> u64 {
-        let cache = if self.on_disk.contains(&id) { self.cache_limit() } else { 0 };
-        cache.max(self.config.snapshot_bytes / 2).max(LEAST_BACKLOG)
+        let whole = self.config.snapshot_bytes / 2;
+        if !self.on_disk.contains(&id) || self.config.planted.is(Mutant::BacklogEach) {
+            return whole.max(LEAST_BACKLOG);
+        }
+        let others = self.census.queued - self.groups[&id].counted.queued;
+        whole.saturating_sub(others).max(self.cache_limit()).max(LEAST_BACKLOG)
     }
 
     /// Whether a follower's state is so far behind that this is to be lost, and sent again. Its log would take it at
@@ -321,6 +326,9 @@ impl Node {
                 is_full && !entries.is_empty()
             }
             raft::Message::Chunk { .. } => {
+                // A node that joins receives them all, and none has a backlog.
+                let share = limit / self.on_disk.len().max(1) as u64;
+                let limit = share.max(self.cache_limit()).max(LEAST_BACKLOG);
                 group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }
             _ => false,

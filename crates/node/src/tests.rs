@@ -66,6 +66,7 @@ mod transfers;
 mod upgrades;
 mod waits;
 mod walks;
+mod window;
 
 struct Trio {
     nodes: Vec<(Host<Node>, Log<SimDisk>)>,

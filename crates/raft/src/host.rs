@@ -64,6 +64,12 @@ pub enum Request {
         /// At least one, and no more than one message should carry.
         entries: Vec<Entry>,
     },
+    /// Entries have grown old: they have the second hold of [`crate::Raft::set_hold`], and wait for no follower that is
+    /// silent. A quiet group stays so.
+    Age {
+        /// The last of them.
+        upto: u64,
+    },
     /// The host's spool has no room: it has forgotten its oldest entries.
     Unspool {
         /// The last of them.

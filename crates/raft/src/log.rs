@@ -33,6 +33,16 @@ pub(crate) struct Room {
     pub(crate) all: usize,
     /// The last entry that may go without a snapshot.
     pub(crate) upto: u64,
+    /// For entries up to an index, no more bytes than these.
+    pub(crate) old: (u64, usize),
+}
+
+impl Room {
+    /// As it is for the entry at `index`.
+    fn of(self, index: u64) -> Room {
+        let most = if index <= self.old.0 { self.old.1 } else { usize::MAX };
+        Room { behind: self.behind.min(most), all: self.all.min(most), ..self }
+    }
 }
 
 impl Log {
@@ -185,6 +195,7 @@ impl Log {
         let (mut given, mut bytes) = (None, 0);
         for _ in 0..AT_ONCE {
             let Some(first) = self.entries.front().map(|entry| entry.index) else { break };
+            let room = room.of(first);
             let crowded = self.bytes_in_memory() > room.all && first <= room.upto;
             if self.bytes_behind <= room.behind && !crowded || bytes >= BYTES_AT_ONCE {
                 break;
@@ -201,6 +212,10 @@ impl Log {
                 bytes += entry.bytes();
                 given.get_or_insert((prev, Vec::new())).1.push(entry);
             }
+        }
+        // A group that was busy once would keep megabytes of empty places.
+        if self.entries.capacity() > 8 * self.entries.len().max(128) {
+            self.entries.shrink_to(2 * self.entries.len());
         }
         given
     }

@@ -8,6 +8,7 @@ use crate::log::{Log, Room};
 use crate::state::{Flow, Incoming, Progress, Role, Transfer};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Mark, Message, Output, Raft, Record};
+use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId};
 use stdx::Bytes;
 
@@ -16,8 +17,27 @@ type Place = (u64, u64);
 
 impl Raft {
     /// How many bytes of entries stay in memory from now on. A host whose snapshot weighs little need not keep many.
-    pub fn set_hold(&mut self, bytes: usize) {
-        self.config.hold_bytes = bytes;
+    /// Those that are [old](crate::Request::Age) stay only while there are no more than `with_old`.
+    pub fn set_hold(&mut self, bytes: usize, with_old: usize) {
+        (self.config.hold_bytes, self.old.1) = (bytes, with_old);
+    }
+
+    /// The entry before the first that is in memory. It is committed.
+    pub fn base(&self) -> LogId {
+        self.log.base()
+    }
+
+    pub(crate) fn on_age(&mut self, now: Instant, upto: u64) -> Handled {
+        if upto > self.commit {
+            return Err(Ignored::UselessMark);
+        }
+        self.old.0 = upto;
+        let is_silent =
+            |it: &Progress| it.matched < upto && now.since(it.heard) > self.config.election.1;
+        let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
+        let silent: Vec<NodeId> =
+            followers.filter(|(_, it)| is_silent(it)).map(|(id, _)| *id).collect();
+        silent.into_iter().try_for_each(|peer| self.on_unreachable(peer))
     }
 
     /// Entries after `index` stay in memory beyond the hold, until a snapshot has them or this is called with `None`.
@@ -53,7 +73,7 @@ impl Raft {
         let upto = waiting.filter_map(|(_, it)| needed(it)).fold(self.commit, u64::min);
         // What a witness knows to be committed, nobody needs from it.
         let all = if self.is_a_witness() { 0 } else { self.config.hold_bytes };
-        Room { behind: self.config.keep_bytes, all, upto: upto.min(self.pinned) }
+        Room { behind: self.config.keep_bytes, all, upto: upto.min(self.pinned), old: self.old }
     }
 
     /// The host's snapshot reaches up to `mark`: the entries up to it can go.

@@ -419,6 +419,10 @@ pub enum Mutant {
     ForgetRedone,
     /// node: a small, idle group keeps the log until that is four times all states.
     SmallGroupPins,
+    /// node: each group keeps as many entries in memory as if it were the only one.
+    NeverAge,
+    /// node: each table on disk has as long a backlog as if it were the only one.
+    BacklogEach,
     /// node: a snapshot is written for entries that it does not cover.
     SnapshotUnapplied,
     /// node: what is written while a large table is copied for a backup leaves memory.

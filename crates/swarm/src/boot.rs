@@ -4,6 +4,7 @@ use crate::describe::describe;
 use crate::dying::Dying;
 use crate::engines;
 use crate::shadow::Shadow;
+use node::contract::TableKind;
 use node::{Config, Content, Event, Group, GroupId, Invitation, Node, Packet, Record};
 use sim::disk::Crash;
 use sim::{Boot, BootFailed, Booted, SimDisk, Start};
@@ -29,8 +30,8 @@ pub(crate) struct NodeBoot {
     pub(crate) shadow: Shadow,
     /// The engines of nodes whose start has needed one, until they are needed again.
     pub(crate) filled: BTreeMap<NodeId, Engine<SimDisk>>,
-    /// How many starts have read from their tables, to apply entries.
-    pub(crate) redone: u64,
+    /// The tables to which starts have applied entries, until they are counted.
+    pub(crate) redone: Vec<TableKind>,
     /// What starts have reported.
     pub(crate) events: Vec<(NodeId, Event)>,
 }
@@ -102,15 +103,15 @@ impl Boot for NodeBoot {
         self.shadow.forget(start.node);
         let witness = &mut |at, record: &Record| self.shadow.record(start.node, at, record);
         self.filled.remove(&start.node);
-        let (planted, mut loads) = (config.planted, 0);
+        let planted = config.planted;
         let engine = &mut |ask: Ask| {
-            loads += u64::from(matches!(ask, Ask::Load { .. }));
             let engine = self.filled.entry(start.node).or_insert_with(|| engines::engine(planted));
             engine.carry_out(ask).map_err(|error| error.to_string())
         };
         let opened = node::start(opened, config, start.now, start.rng, Some(engine), witness);
         let mut opened = opened.map_err(|error| failed(&error))?;
-        self.redone += u64::from(loads > 0);
+        let redone = opened.host.core().groups().filter(|(_, group)| group.redone > 0);
+        self.redone.extend(redone.map(|(_, group)| group.info.keyspace.contract.table));
         self.events.extend(opened.events.drain(..).map(|event| (start.node, event)));
         let durable = opened.host.durable();
         assert!(durable > recovered, "a start writes one record at least");

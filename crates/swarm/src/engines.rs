@@ -4,6 +4,7 @@
 use crate::report::Verdict;
 use crate::run::{Run, Token};
 use node::TablesConfig;
+use node::contract::TableKind;
 use sim::SimDisk;
 use std::collections::{BTreeMap, VecDeque};
 use stdx::{Duration, Instant, NodeId, Planted, Prng};
@@ -67,6 +68,17 @@ impl Engines {
 }
 
 impl Run<'_> {
+    /// Counts the tables to which a start has applied entries.
+    pub(crate) fn count_redone(&mut self) {
+        for table in std::mem::take(&mut self.world.boot_mut().redone) {
+            let what = match table {
+                TableKind::Disk => "tables on disk redone",
+                TableKind::Memory => "tables in memory redone",
+            };
+            self.counters.add(what, 1);
+        }
+    }
+
     pub(crate) fn asked(&mut self, node: NodeId, ask: Ask) -> Result<(), Verdict> {
         let kind = match &ask {
             Ask::Load { table, .. } if self.is_spool(node, *table) => "loads from a spool",
@@ -81,8 +93,6 @@ impl Run<'_> {
         let filled = self.world.boot_mut().filled.remove(&node);
         if filled.is_some() {
             self.counters.add("tables on disk filled by a start", 1);
-            let redone = std::mem::take(&mut self.world.boot_mut().redone);
-            self.counters.add("starts that applied entries", redone);
         }
         let due = self
             .engines

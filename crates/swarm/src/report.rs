@@ -61,7 +61,7 @@ impl fmt::Display for Verdict {
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 /// What a campaign must have met at least once (architecture.md section 6).
-pub const REQUIRED: [&str; 22] = [
+pub const REQUIRED: [&str; 23] = [
     "elections",
     "leader changes under load",
     "uncommitted entries truncated",
@@ -75,7 +75,8 @@ pub const REQUIRED: [&str; 22] = [
     "loads of tables on disk",
     "tables on disk frozen",
     "loads from a spool",
-    "starts that applied entries",
+    "tables on disk redone",
+    "tables in memory redone",
     "moves announced",
     "leaders chosen",
     "replicas deleted",

@@ -192,7 +192,7 @@ impl<'a> Run<'a> {
             invitations: Default::default(),
             shadow: Shadow::default(),
             filled: Default::default(),
-            redone: 0,
+            redone: Vec::new(),
             events: Vec::new(),
         };
         let mut world = World::new(plan.seed, setup.world, boot);
@@ -275,6 +275,7 @@ impl<'a> Run<'a> {
             Event::Token(token) => self.token(Token::unpack(token))?,
             Event::Up { node } => {
                 self.watch.restarted(node);
+                self.count_redone();
                 for node in std::mem::take(&mut self.world.boot_mut().crashed) {
                     self.counters.add("starts that crashed", 1);
                     self.world

@@ -1,16 +1,17 @@
-//! A start applies entries as it reads them, where they may be too many for memory: those behind the snapshot of a
-//! table on disk, which grow with the table, and with the time that it takes to write or to send it.
+//! A start applies entries as it reads them, so that it holds no more of them than the node did while it ran.
 //!
-//! Raft keeps no commit index on disk, so such a group notes now and then what it has applied ([`Record::Applied`]).
-//! The snapshot and the entries up to a note are as good as a snapshot up to there, and the core is told of one.
+//! Raft keeps no commit index on disk, so a group notes now and then what it has applied and keeps in memory no more
+//! ([`Record::Applied`]). The snapshot, if there is one, and the entries up to a note are as good as a snapshot up to
+//! there, and the core is told of one.
 
 use super::sorted::{Found, fill};
 use crate::api::Config;
+use crate::level;
 use crate::machine::Machine;
 use crate::message::{GroupId, Record};
 use crate::open::Engine;
 use crate::state::Node;
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use protocol::Effects;
 use raft::{Entry, Kind, Mark};
 use stdx::{Mutant, NodeId, Planted, Position};
@@ -18,31 +19,35 @@ use stdx::{Mutant, NodeId, Planted, Position};
 impl Node {
     /// Whether a group notes what it has applied.
     pub(crate) fn notes(&self, id: GroupId) -> bool {
-        self.level >= crate::level::APPLIED && self.on_disk.contains(&id)
+        self.level
+            >= if self.on_disk.contains(&id) { level::APPLIED } else { level::APPLIED_IN_MEMORY }
     }
 
-    /// Notes what a table on disk has applied, if `least` bytes were committed since the last note.
-    pub(crate) fn note_applied(&mut self, id: GroupId, least: u64, out: &mut Effects<Node>) {
-        let notes = self.notes(id);
-        let group = self.groups.get_mut(&id).expect("it has applied");
-        if notes && group.unnoted > least && group.machine.applied() > group.raft.mark().index {
-            group.unnoted = 0;
-            let mark = group.applied_mark();
-            // A start applies what a note names without asking anybody.
-            assert!(mark.index <= group.raft.commit_index(), "a note of what is not committed");
-            out.persist(Record::Applied { group: id, mark });
+    /// Notes which entries a start need not hold, if that is news. Followers may lack the others.
+    pub(crate) fn note_applied(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        let notes = self.notes(id) && !self.halted(id);
+        let Some(group) = self.groups.get_mut(&id) else { return };
+        let base = group.raft.base();
+        let (index, term) =
+            (base.index, base.term).min((group.machine.applied(), group.applied_term));
+        if !notes || group.info.is_witness() || index <= group.noted.max(group.raft.mark().index) {
+            return;
         }
+        // A start applies what a note names without asking anybody.
+        assert!(index <= group.raft.commit_index(), "a note of what is not committed");
+        group.noted = index;
+        let configuration = Box::new(group.raft.configuration_at(index).clone());
+        out.persist(Record::Applied { group: id, mark: Mark { index, term, configuration } });
     }
 }
 
 /// One group's log, as far as it is read.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Redo {
-    /// The last note that is followed.
-    upto: u64,
     /// Entries that the state lacks, and where their records stand.
     tail: VecDeque<(Position, Entry)>,
-    hard: (u64, Option<NodeId>),
+    /// Term and vote, and where they stand.
+    hard: (Position, u64, Option<NodeId>),
     /// The snapshot or the note that the state has come to.
     noted: Option<(Position, Mark)>,
     /// Bytes of the entries that were applied.
@@ -50,19 +55,12 @@ pub(super) struct Redo {
 }
 
 impl Redo {
-    /// For a snapshot up to `index` and notes of these indexes, if it is worth a reading of the log. What the last note
-    /// covers stays in memory: followers may lack it, and would need the whole table.
-    pub(super) fn of(index: u64, notes: &BTreeSet<u64>) -> Option<Redo> {
-        let upto = *notes.range(index + 1..).nth_back(1)?;
-        Some(Redo { upto, tail: VecDeque::new(), hard: (0, None), noted: None, bytes: 0 })
-    }
-
     /// As the core would replay it. `applied` is where the state is.
     fn take(&mut self, at: Position, record: raft::Record, applied: u64, config: &Config) {
         match record {
-            raft::Record::Hard { term, vote } => self.hard = (term, vote),
+            raft::Record::Hard { term, vote } => self.hard = (at, term, vote),
             raft::Record::Mark { mark, term, vote, keeps_suffix } => {
-                self.hard = (term, vote);
+                self.hard = (at, term, vote);
                 if mark.index == applied {
                     self.noted = Some((at, mark));
                 }
@@ -85,21 +83,24 @@ impl Redo {
     /// (`Request::Rewrite`) and are gone before it: a later note takes them then, or the core.
     fn follows(&self, note: &Mark, applied: u64, config: &Config) -> bool {
         let are_here = self.tail.front().is_some_and(|(_, first)| first.index == applied + 1);
-        let is_new = (applied + 1..=self.upto).contains(&note.index);
+        let is_new = note.index > applied;
         is_new && (are_here || config.planted.is(Mutant::RedoBeforeEntries))
     }
 
     /// What the core starts from.
     pub(super) fn records(self, planted: Planted) -> Vec<(Position, raft::Record)> {
-        let ((at, mark), (term, vote)) = (self.noted.expect("it was planned by a mark"), self.hard);
+        let (hard_at, term, vote) = self.hard;
         let tail = Vec::from(self.tail);
         let entries = tail.chunk_by(|one, next| one.0 == next.0).map(|record| {
             let entries = record.iter().map(|(_, entry)| entry.clone()).collect();
             (record[0].0, raft::Record::Entries { entries })
         });
         let vote = vote.filter(|_| !planted.is(Mutant::RedoForgetsVote));
-        let mark = raft::Record::Mark { mark, term, vote, keeps_suffix: true };
-        entries.chain([(at, mark)]).collect()
+        let last = match self.noted {
+            Some((at, mark)) => (at, raft::Record::Mark { mark, term, vote, keeps_suffix: true }),
+            None => (hard_at, raft::Record::Hard { term, vote }),
+        };
+        entries.chain([last]).collect()
     }
 }
 
@@ -150,7 +151,7 @@ impl Found {
         let Some(machine) = &mut self.machine else { return Ok(()) };
         let id = self.info.group;
         let mut serve = |machine: &mut Machine, limit| {
-            let db = machine.table_mut().expect("only tables on disk are redone");
+            let Some(db) = machine.table_mut() else { return Ok(()) };
             fill(db, limit, &mut self.tables, engine).map_err(Failed::Engine)
         };
         for index in machine.applied() + 1..=upto {
@@ -169,11 +170,14 @@ impl Found {
             };
             let proposal = crate::seal::open(id, payload, config.planted);
             let proposal = proposal.map_err(|broken| damaged(&broken.to_string()))?;
-            while machine.prepare_entry(&proposal, tail.iter().map(|(_, it)| it)).is_err() {
+            while let Err(ticket) = machine.prepare_entry(&proposal, tail.iter().map(|(_, it)| it))
+            {
                 serve(machine, None)?;
+                machine.keys_mut().expect("it misses keys").db.loaded(ticket);
             }
             machine.apply(index, &proposal);
             machine.take_news(); // Told in the life that applied it first.
+            drop(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
             serve(machine, Some(share))?;
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! The records of the log, given to their groups one by one. The log may be larger than memory, so it is read twice:
 //! first for its outline, which says what exists; then whole, while tables on disk go to their engine chunk by chunk.
-//! And once more, if one of those has many entries behind its snapshot (`redo`).
+//! And once more, if a keyspace has many entries behind its snapshot (`redo`).
 
 use super::empty_db;
 use super::redo::Redo;
@@ -25,6 +25,8 @@ pub(crate) struct Outline {
     /// Where the newest `Base` and the newest `Moves` stand in it.
     base: Option<usize>,
     moves: Option<usize>,
+    /// Where each group's last note stands in the log, and its index.
+    pub(crate) notes: BTreeMap<GroupId, (Position, u64)>,
 }
 
 impl Outline {
@@ -32,6 +34,9 @@ impl Outline {
     /// only the newest is kept.
     pub(crate) fn take(&mut self, at: Position, record: Record) {
         let (here, is_first) = (self.records.len(), self.records.is_empty());
+        if let Record::Applied { group, mark } = &record {
+            self.notes.insert(*group, (at, mark.index));
+        }
         let before = match &record {
             Record::Base { .. } => self.base.replace(here),
             Record::Moves(_) => self.moves.replace(here),
@@ -41,6 +46,7 @@ impl Outline {
             | Record::Chunk { .. }
             | Record::Quorum { .. }
             | Record::Register { .. }
+            | Record::Applied { .. }
                 if !is_first =>
             {
                 return;
@@ -65,6 +71,8 @@ pub(super) struct Found {
     /// Where the last snapshot with a mark stands, and where the last of all begins: no other is loaded.
     marked: Range<Position>,
     begun: Position,
+    /// The index of that mark.
+    covered: u64,
     /// Its tables that the engine knows.
     pub(super) tables: BTreeSet<TableId>,
     pub(super) records: Vec<(Position, raft::Record)>,
@@ -100,8 +108,10 @@ impl Sorted {
             let Some(found) = found.get_mut(group) else { continue };
             match record {
                 Record::Chunk { seq: 0, .. } => found.begun = *at,
-                Record::Raft { record: raft::Record::Mark { .. }, .. } => {
-                    found.marked = found.begun..*at;
+                Record::Raft { record: raft::Record::Mark { mark, .. }, .. }
+                    if found.since <= *at =>
+                {
+                    (found.marked, found.covered) = (found.begun..*at, mark.index);
                 }
                 _ => {}
             }
@@ -110,25 +120,18 @@ impl Sorted {
     }
 
     /// Chooses the groups whose entries are applied as they are read; whether there are any.
-    pub(crate) fn plan_redo(&mut self, outline: &[(Position, Record)]) -> bool {
-        let (mut marks, mut notes) = (BTreeMap::new(), BTreeMap::<_, BTreeSet<_>>::new());
-        let counts = |id, at| self.found.get(id).is_some_and(|found| found.since <= at);
-        for (at, record) in outline {
-            match record {
-                Record::Raft { group, record: raft::Record::Mark { mark, .. } }
-                    if counts(group, *at) =>
-                {
-                    marks.insert(*group, mark.index);
-                }
-                Record::Applied { group, mark } if counts(group, *at) => {
-                    notes.entry(*group).or_default().insert(mark.index);
-                }
-                _ => {}
-            }
-        }
-        for (id, notes) in notes {
-            let found = self.found.get_mut(&id).expect("it counts");
-            found.redo = marks.get(&id).and_then(|index| Redo::of(*index, &notes));
+    pub(crate) fn plan_redo(
+        &mut self,
+        config: &Config,
+        notes: &BTreeMap<GroupId, (Position, u64)>,
+    ) -> bool {
+        for (id, (at, index)) in notes {
+            let counts = |found: &&mut Found| found.since <= *at && found.covered < *index;
+            let Some(found) = self.found.get_mut(id).filter(counts) else { continue };
+            found.redo = Some(Redo::default());
+            // Until a snapshot replaces it.
+            let db = empty_db(config, &found.info, at.0);
+            found.machine = Some(Machine::keyspace(db, config.planted));
         }
         self.found.values().any(|found| found.redo.is_some())
     }
@@ -265,6 +268,7 @@ impl Found {
             since,
             marked,
             begun,
+            covered: 0,
             tables,
             records,
             quorum,
@@ -288,12 +292,6 @@ impl Found {
             }
         }
         if let raft::Record::Mark { mark, .. } = &record {
-            // What the log could have released by now; the mark has term and vote.
-            let needed = self.records.iter().position(|(_, record)| match record {
-                raft::Record::Entries { entries } => entries.iter().any(|it| it.index > mark.index),
-                raft::Record::Hard { .. } | raft::Record::Mark { .. } => false,
-            });
-            self.records.drain(..needed.unwrap_or(self.records.len()));
             match self.staging.take() {
                 Some(Staging { loading, first, .. })
                     if loading.index == mark.index && loading.whole() =>
@@ -311,7 +309,12 @@ impl Found {
                 }
             }
         }
-        self.records.push((at, record));
+        // Else the log could have released it: the last mark has term and vote.
+        let is_beyond = matches!(&record, raft::Record::Entries { entries }
+            if entries.last().is_some_and(|last| last.index > self.covered));
+        if is_beyond || at >= self.marked.end || !self.records.is_empty() {
+            self.records.push((at, record));
+        }
     }
 
     /// Where its log ends so far.

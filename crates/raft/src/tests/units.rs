@@ -722,15 +722,14 @@ fn who_is_back_before_the_group_rests_is_not_left_out() {
     assert!(!bench.core.is_quiet());
 }
 
-/// A bounded log lets committed entries go, but not those that a follower is taking.
-#[test]
-fn what_a_follower_takes_stays_in_memory() {
+/// A leader with this hold, and none for old entries, that has committed six; and the follower that has one.
+fn ahead_of_a_follower(hold: usize) -> (Bench, NodeId) {
     let mut bench = Bench::new(3);
     bench.now = at(1000);
     bench.step(at(1000), Input::Deadline);
     bench.hear(PEER, Message::PreVoteReply { term: 1, granted: true });
     bench.hear(PEER, Message::VoteReply { term: 1, granted: true });
-    bench.core.set_hold(0);
+    bench.core.set_hold(hold, 0);
     let slow = NodeId(3);
     bench.hear(slow, Message::AppendAck { term: 1, matched: 1 });
     for context in 0..5 {
@@ -738,6 +737,22 @@ fn what_a_follower_takes_stays_in_memory() {
     }
     bench.hear(PEER, Message::AppendAck { term: 1, matched: 6 });
     assert_eq!(bench.core.commit_index(), 6);
+    (bench, slow)
+}
+
+#[test]
+fn old_entries_wait_for_a_follower_until_it_is_silent() {
+    let (mut bench, _) = ahead_of_a_follower(usize::MAX);
+    for (millis, upto, base) in [(1000, 7, 0), (1000, 4, 1), (2000, 4, 4)] {
+        bench.step(at(millis), Input::Request(Request::Age { upto }));
+        assert_eq!(bench.core.base().index, base);
+    }
+}
+
+/// A bounded log lets committed entries go, but not those that a follower is taking.
+#[test]
+fn what_a_follower_takes_stays_in_memory() {
+    let (mut bench, slow) = ahead_of_a_follower(0);
     assert_eq!(bench.core.entries().next().map(|entry| entry.index), Some(2), "{slow} lacks it");
     bench.hear(slow, Message::AppendAck { term: 1, matched: 6 });
     assert_eq!(bench.core.entries().count(), 0, "nobody needs them");
