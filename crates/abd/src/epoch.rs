@@ -38,6 +38,11 @@ impl Abd {
         self.is_owner() || self.is_sealed()
     }
 
+    /// Takes the next record of a log that is not in memory at once. Only before the first step.
+    pub fn recall(&mut self, at: Position, record: Record) {
+        self.wrote(at, record);
+    }
+
     /// A record of this replica: written now, or found at its start.
     pub(crate) fn wrote(&mut self, at: Position, record: Record) {
         let bytes = record.size();

@@ -16,45 +16,55 @@ impl Leaderless {
         records: impl Iterator<Item = (Position, Record)>,
     ) -> Leaderless {
         let mut core = Leaderless::new(config, now, rng);
-        for (at, record) in records {
-            core.remember_stamps(&record);
-            match &record {
-                Record::Key { key, known } => {
-                    let place = place(key);
-                    let before = core.table.recover(&place, known.clone(), at);
-                    core.log.forget(before);
-                    core.log.wrote(at, Some(Thing::Key(place.clone())), &record);
-                    core.drop_empty(&place);
-                }
-                Record::Hint { key, known, owed } => {
-                    let (place, owed) = (place(key), owed.iter().copied().collect());
-                    let hint = (known.clone(), owed);
-                    let before = core.hints.recover(&place, hint, (now.mono, at));
-                    core.log.forget(before);
-                    let kept = core.hints.is_kept(&place);
-                    core.log.wrote(at, kept.then_some(Thing::Hint(place)), &record);
-                }
-                Record::Clock { seen, given } => {
-                    core.table.clock.merge(seen);
-                    core.counter.recover(*given);
-                    core.log.wrote(at, None, &record);
-                }
-                Record::Left { given } => {
-                    core.forget_keys();
-                    core.counter.recover(*given);
-                    core.log.wrote(at, None, &record);
-                }
+        records.for_each(|(at, record)| core.recall(now, at, &record));
+        core.recalled(now);
+        core
+    }
+
+    /// Takes the next record of a log that is not in memory at once. Only between [`protocol::Protocol::recover`] and
+    /// [`Leaderless::recalled`], before the first step.
+    pub fn recall(&mut self, now: Now, at: Position, record: &Record) {
+        assert_eq!(self.steps, 0, "a record of an earlier life, after a step of this one");
+        self.remember_stamps(record);
+        match record {
+            Record::Key { key, known } => {
+                let place = place(key);
+                let before = self.table.recover(&place, known.clone(), at);
+                self.log.forget(before);
+                self.log.wrote(at, Some(Thing::Key(place.clone())), record);
+                self.drop_empty(&place);
+            }
+            Record::Hint { key, known, owed } => {
+                let (place, owed) = (place(key), owed.iter().copied().collect());
+                let hint = (known.clone(), owed);
+                let before = self.hints.recover(&place, hint, (now.mono, at));
+                self.log.forget(before);
+                let kept = self.hints.is_kept(&place);
+                self.log.wrote(at, kept.then_some(Thing::Hint(place)), record);
+            }
+            Record::Clock { seen, given } => {
+                self.table.clock.merge(seen);
+                self.counter.recover(*given);
+                self.log.wrote(at, None, record);
+            }
+            Record::Left { given } => {
+                self.forget_keys();
+                self.counter.recover(*given);
+                self.log.wrote(at, None, record);
             }
         }
-        if core.config.planted.is(Mutant::DotsStartAnew) {
-            core.counter.given = 0;
+    }
+
+    /// The log has no more records.
+    pub fn recalled(&mut self, now: Now) {
+        if self.config.planted.is(Mutant::DotsStartAnew) {
+            self.counter.given = 0;
         }
-        core.note_standing_losers(now);
-        core.sweep_on(now);
-        if core.hints.len() > 0 {
-            core.timers.set(Timer::Handoff, Some(now.mono + core.config.patience));
+        self.note_standing_losers(now);
+        self.sweep_on(now);
+        if self.hints.len() > 0 {
+            self.timers.set(Timer::Handoff, Some(now.mono + self.config.patience));
         }
-        core
     }
 
     /// Stamps never go back, whatever the clock did while this replica was down.

@@ -212,15 +212,34 @@ pub fn start<D: Disk>(
         let mut redo = |record| sorted.redo(&config, record, engine).map_err(OpenError::Table);
         read(&mut log, |record| if record.0 < end { redo(record) } else { Ok(()) })?;
     }
-    log.append(&batch).map_err(OpenError::Log)?;
-    let durable = log.sync().map_err(OpenError::Log)?;
-
     let (node, planted) = (config.node, config.planted);
     let start = Start { config, identity, cluster: known, damage: recovery.damage };
-    let core = rebuild(start, now, rng, &records, sorted);
+    let mut core = rebuild(start, now, rng, &records, sorted);
+    recall(&mut core, now, &mut log, end)?;
+    log.append(&batch).map_err(OpenError::Log)?;
+    let durable = log.sync().map_err(OpenError::Log)?;
     let events = findings(&core, recovery.torn.as_ref())?;
     let host = Host::new(node, core, durable, INPUTS, planted);
     Ok(Opened { host, log, events })
+}
+
+/// Gives replicas over quorums their records before `end`.
+fn recall<D: Disk>(
+    core: &mut Node,
+    now: Now,
+    log: &mut Log<D>,
+    end: Position,
+) -> Result<(), OpenError> {
+    if core.quorums.ids().next().is_some() {
+        read(log, |record| {
+            if record.0 < end {
+                core.recall(now, record);
+            }
+            Ok(())
+        })?;
+        core.recalled(now);
+    }
+    Ok(())
 }
 
 /// What an operator is told of a start.

@@ -52,10 +52,14 @@ pub(crate) fn recover(
     for record in records.iter().cloned() {
         sorted.take(&start.config, record, None).expect("only an engine fails");
     }
-    rebuild(start, now, rng, &records, sorted)
+    let mut node = rebuild(start, now, rng, &records, sorted);
+    records.into_iter().for_each(|record| node.recall(now, record));
+    node.recalled(now);
+    node
 }
 
-/// The node of a log with this outline, all of whose records were sorted.
+/// The node of a log with this outline, all of whose records were sorted. Its replicas over quorums are empty until
+/// [`Node::recall`] has given them theirs.
 pub(crate) fn rebuild(
     start: Start,
     now: Now,
@@ -191,7 +195,7 @@ impl Node {
             return;
         }
         if is_leaderless(found.info.keyspace.contract.replication) {
-            return self.revive_quorum(now, found.info, found.quorum);
+            return self.revive_quorum(now, found.info);
         }
         let machine = match found.machine {
             Some(machine) => machine,

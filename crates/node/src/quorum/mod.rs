@@ -58,7 +58,6 @@ mod walk;
 pub(crate) use contract::built;
 pub(crate) use numbers::Numbers;
 pub(crate) use plan::addressed;
-pub(crate) use served::Logged;
 pub(crate) use session::Sessions;
 pub use slices::{Given, Piece, Question};
 
@@ -139,6 +138,11 @@ impl Quorums {
     /// In which order SCAN finds keys in these groups: each has a hash of its own.
     pub(crate) fn order(&self, mut groups: impl Iterator<Item = GroupId>) -> fn(&[u8]) -> u64 {
         if groups.all(|id| self.holds(id)) { leaderless::hash } else { storage::hash_of }
+    }
+
+    /// Their groups.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = GroupId> {
+        self.members.keys().copied()
     }
 
     /// The oldest record that any of them needs, and whose it is.
@@ -298,29 +302,24 @@ impl Node {
         for info in missing {
             out.persist(Record::Created(Box::new(info.clone())));
             let keyspace = info.keyspace.name.clone();
-            self.revive_quorum(now, info, Vec::new());
+            self.revive_quorum(now, info);
             self.quorums.unlisted.remove(&keyspace); // The catalog has just named it.
             Node::event(out, Event::ReplicaCreated { keyspace });
         }
     }
 
-    /// A replica as its records say.
-    pub(crate) fn revive_quorum(
-        &mut self,
-        now: Now,
-        info: Replica,
-        records: Vec<(Position, Logged)>,
-    ) {
+    /// A replica without keys: a new one, or one that is to [recall](Node::recall) them.
+    pub(crate) fn revive_quorum(&mut self, now: Now, info: Replica) {
         let rng = self.rng.fork(info.group);
         self.rng.next_u64();
         let core = match info.keyspace.contract.replication {
             Replication::Quorum { mode, .. } => {
                 let config = self.versions_config(now, &info, mode);
-                Core::Versions(Leaderless::recover(config, now, rng, served::of_versions(records)))
+                Core::Versions(Leaderless::recover(config, now, rng, core::iter::empty()))
             }
             Replication::Abd { r, w, .. } => {
                 let config = self.register_config(&info, (r, w));
-                Core::Registers(Abd::recover(config, now, rng, served::of_registers(records)))
+                Core::Registers(Abd::recover(config, now, rng, core::iter::empty()))
             }
             _ => panic!("{} is no keyspace over quorums", info.keyspace.name),
         };
@@ -348,6 +347,33 @@ impl Node {
         self.quorums.members.insert(id, Box::new(member));
         self.quorums.pin(id);
         self.weigh_quorum(id);
+    }
+
+    /// The node starts: a replica over quorums takes its next record. Most are replaced by later ones, so they are not
+    /// collected first.
+    pub(crate) fn recall(&mut self, now: Now, (at, record): (Position, Record)) {
+        let (Record::Quorum { group, .. } | Record::Register { group, .. }) = &record else {
+            return;
+        };
+        let Some(member) = self.quorums.members.get_mut(group) else { return };
+        match (&mut member.core, record) {
+            (Core::Versions(core), Record::Quorum { record, .. }) => core.recall(now, at, &record),
+            (Core::Registers(core), Record::Register { record, .. }) => core.recall(at, record),
+            _ => {} // Of no protocol that serves it.
+        }
+    }
+
+    /// The log has no more records for them.
+    pub(crate) fn recalled(&mut self, now: Now) {
+        for id in self.quorums.ids().collect::<Vec<_>>() {
+            let core = &mut self.quorums.members.get_mut(&id).expect("just listed").core;
+            if let Core::Versions(core) = core {
+                core.recalled(now);
+            }
+            self.timers.set(Timer::Quorum(id), core.deadline());
+            self.quorums.pin(id);
+            self.weigh_quorum(id);
+        }
     }
 
     /// Steps a core and passes on what it emits; what it says is queued for [`Node::settle_quorums`].

@@ -46,48 +46,11 @@ pub(super) enum Said {
     Registers(abd::Output),
 }
 
-/// What a core has persisted.
-#[derive(Clone, Debug)]
-pub(crate) enum Logged {
-    Versions(leaderless::Record),
-    Registers(abd::Record),
-}
-
-impl Logged {
-    /// About how long the record is.
-    pub(crate) fn size(&self) -> u64 {
-        match self {
-            Logged::Versions(record) => record.size(),
-            Logged::Registers(record) => record.size(),
-        }
-    }
-}
-
 /// Effects that are empty between steps.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scratches {
     versions: Scratch<Leaderless>,
     registers: Scratch<Abd>,
-}
-
-/// Of the records of a replica those that its protocol has written: others are of none that serves it.
-pub(super) fn of_versions(
-    records: Vec<(Position, Logged)>,
-) -> impl Iterator<Item = (Position, leaderless::Record)> {
-    records.into_iter().filter_map(|(at, record)| match record {
-        Logged::Versions(record) => Some((at, record)),
-        Logged::Registers(_) => None,
-    })
-}
-
-/// As [`of_versions`].
-pub(super) fn of_registers(
-    records: Vec<(Position, Logged)>,
-) -> impl Iterator<Item = (Position, abd::Record)> {
-    records.into_iter().filter_map(|(at, record)| match record {
-        Logged::Registers(record) => Some((at, record)),
-        Logged::Versions(_) => None,
-    })
 }
 
 impl Replica {

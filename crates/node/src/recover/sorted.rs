@@ -1,6 +1,6 @@
 //! The records of the log, given to their groups one by one. The log may be larger than memory, so it is read twice:
 //! first for its outline, which says what exists; then whole, while tables on disk go to their engine chunk by chunk.
-//! And once more, if a keyspace has many entries behind its snapshot (`redo`).
+//! And once more, if a keyspace has many entries behind its snapshot (`redo`), and for replicas over quorums.
 
 use super::empty_db;
 use super::redo::Redo;
@@ -9,7 +9,7 @@ use crate::machine::Machine;
 use crate::message::{GroupId, Lost, Record, Replica};
 use crate::moves::Moves;
 use crate::open::Engine;
-use crate::quorum::{self, Quorums};
+use crate::quorum::Quorums;
 use crate::snapshot::Kept;
 use crate::staging::Staging;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -76,8 +76,6 @@ pub(super) struct Found {
     /// Its tables that the engine knows.
     pub(super) tables: BTreeSet<TableId>,
     pub(super) records: Vec<(Position, raft::Record)>,
-    /// Those of a replica over quorums.
-    pub(super) quorum: Vec<(Position, quorum::Logged)>,
     pub(super) machine: Option<Machine>,
     pub(super) kept: Kept,
     pub(super) staging: Option<Staging>,
@@ -178,10 +176,10 @@ impl Sorted {
                 None => self.orphaned(group),
             },
             Record::Quorum { group, record } => {
-                self.over_quorums(config, (at, group), quorum::Logged::Versions(record));
+                self.over_quorums(config, (at, group), record.size());
             }
             Record::Register { group, record } => {
-                self.over_quorums(config, (at, group), quorum::Logged::Registers(record));
+                self.over_quorums(config, (at, group), record.size());
             }
             Record::Chunk { group, index, seq, bytes } => {
                 self.logged += bytes.len() as u64;
@@ -195,17 +193,11 @@ impl Sorted {
     }
 
     /// A record of a replica over quorums.
-    fn over_quorums(
-        &mut self,
-        config: &Config,
-        (at, group): (Position, GroupId),
-        record: quorum::Logged,
-    ) {
+    fn over_quorums(&mut self, config: &Config, (at, group): (Position, GroupId), bytes: u64) {
         self.quorums.mark(at, self.logged, config);
-        self.logged += record.size();
-        match self.found.get_mut(&group) {
-            Some(found) => found.quorum.push((at, record)),
-            None => self.orphaned(group),
+        self.logged += bytes;
+        if !self.found.contains_key(&group) {
+            self.orphaned(group);
         }
     }
 
@@ -260,7 +252,6 @@ fn mark_lost(found: &mut BTreeMap<GroupId, Found>, Lost { info, place }: Lost) {
 impl Found {
     pub(super) fn new(info: Replica, at: Position) -> Found {
         let kept = Kept::new(at, 0);
-        let (records, quorum) = (Vec::new(), Vec::new());
         let (machine, staging, damaged) = (None, None, None);
         let (since, marked, begun, tables) = (at, at..at, at, BTreeSet::new());
         Found {
@@ -270,8 +261,7 @@ impl Found {
             begun,
             covered: 0,
             tables,
-            records,
-            quorum,
+            records: Vec::new(),
             machine,
             kept,
             staging,
