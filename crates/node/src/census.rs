@@ -57,6 +57,8 @@ pub(crate) struct Census {
     state: u64,
     /// Bytes of committed entries that tables on disk have yet to apply.
     pub(crate) queued: u64,
+    /// Tables on disk that are receiving a snapshot.
+    pub(crate) staging: BTreeSet<GroupId>,
     /// Groups whose replicas were not all seen to be equal since something changed.
     pub(crate) unsettled: BTreeSet<GroupId>,
     /// The group that the scan of `compare` comes to next.
@@ -112,6 +114,10 @@ impl Census {
         if group.info.table() == TableKind::Disk {
             let before = core::mem::replace(&mut group.counted.queued, group.queue.bytes() as u64);
             self.queued = self.queued - before + group.counted.queued;
+            match group.staging {
+                Some(_) => self.staging.insert(id),
+                None => self.staging.remove(&id),
+            };
         }
         let pin = group.kept.logged;
         if pin != group.counted.pin {
@@ -128,6 +134,7 @@ impl Census {
         self.state -= group.counted.bytes;
         self.queued -= group.counted.queued;
         self.unsettled.remove(&id);
+        self.staging.remove(&id);
     }
 
     /// The groups that a node leads.

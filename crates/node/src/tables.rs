@@ -326,8 +326,8 @@ impl Node {
                 is_full && !entries.is_empty()
             }
             raft::Message::Chunk { .. } => {
-                // A node that joins receives them all, and none has a backlog.
-                let share = limit / self.on_disk.len().max(1) as u64;
+                // A node that joins receives many at once, and none has a backlog.
+                let share = limit / self.census.staging.len().max(1) as u64;
                 let limit = share.max(self.cache_limit()).max(LEAST_BACKLOG);
                 group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }

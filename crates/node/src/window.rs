@@ -64,7 +64,7 @@ impl Node {
         (id, entries): (GroupId, &[Entry]),
         out: &mut Effects<Node>,
     ) {
-        let width = self.config.snapshot_bytes;
+        let width = self.config.snapshot_bytes.max(1);
         let least = GRAIN.min(width / (2 * self.census.len() as u64));
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         // There is one catalog, and a witness keeps nothing that is committed.
@@ -91,8 +91,11 @@ impl Node {
     }
 
     fn age(&mut self, now: Now, Grain { group, last, .. }: Grain, out: &mut Effects<Node>) {
-        let is_held = self.groups.get(&group).is_some_and(|it| it.raft.base().index < last);
-        if is_held && !self.config.planted.is(Mutant::NeverAge) {
+        let Some(held) = self.groups.get(&group) else { return };
+        if last >= held.machine.applied() {
+            // Another round: its queue has these anyway, and a transfer or a backup goes on from what is applied.
+            self.window.push(Grain { group, last, bytes: 0 });
+        } else if last > held.raft.base().index && !self.config.planted.is(Mutant::NeverAge) {
             self.drive(now, group, Input::Request(raft::Request::Age { upto: last }), out);
         }
     }

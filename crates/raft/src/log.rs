@@ -33,14 +33,14 @@ pub(crate) struct Room {
     pub(crate) all: usize,
     /// The last entry that may go without a snapshot.
     pub(crate) upto: u64,
-    /// For entries up to an index, no more bytes than these.
+    /// For entries up to an index that may go, no more bytes than these.
     pub(crate) old: (u64, usize),
 }
 
 impl Room {
     /// As it is for the entry at `index`.
     fn of(self, index: u64) -> Room {
-        let most = if index <= self.old.0 { self.old.1 } else { usize::MAX };
+        let most = if index <= self.old.0.min(self.upto) { self.old.1 } else { usize::MAX };
         Room { behind: self.behind.min(most), all: self.all.min(most), ..self }
     }
 }

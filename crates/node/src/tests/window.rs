@@ -165,6 +165,8 @@ fn backlog(planted: Planted) -> usize {
             }
         }
     }
+    let keeps = |it: &Group| it.raft.base().index <= it.machine.applied();
+    assert!(trio.twelve(2).all(keeps), "what is not applied has grown old");
     let queued = trio.twelve(2).map(|it| it.queue.bytes()).sum();
     trio.engines[2].1.iter_mut().for_each(|(heard, _)| *heard = 0);
     trio.turns(5_000);

@@ -743,6 +743,10 @@ fn ahead_of_a_follower(hold: usize) -> (Bench, NodeId) {
 #[test]
 fn old_entries_wait_for_a_follower_until_it_is_silent() {
     let (mut bench, _) = ahead_of_a_follower(usize::MAX);
+    bench.core.config.keep_bytes = usize::MAX;
+    let mark = Mark { index: 3, term: 1, ..bench.core.mark().clone() };
+    bench.step(at(1000), Input::Request(Request::Compact { mark }));
+    assert_eq!(bench.core.mark().index, 3, "on both sides of a snapshot");
     for (millis, upto, base) in [(1000, 7, 0), (1000, 4, 1), (2000, 4, 4)] {
         bench.step(at(millis), Input::Request(Request::Age { upto }));
         assert_eq!(bench.core.base().index, base);
