@@ -385,6 +385,8 @@ pub enum Mutant {
     TransferOutwaitsEngine,
     /// storage: damage to several batches is laid to the groups of the last one.
     RosterOfLastBatch,
+    /// log: a torn batch is erased though only its header shows that the damaged one before it was durable.
+    EraseProof,
     /// raft: a learner that has forgotten its leader asks nobody.
     LearnerWaitsInSilence,
     /// raft: a learner that has asked counts the answers, and stands.

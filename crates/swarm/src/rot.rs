@@ -63,7 +63,7 @@ pub(crate) fn unrepaired(core: &Node, catalog: &Catalog) -> Option<NodeId> {
 }
 
 /// A flip that a start would take for damage to keyspaces only, whatever of the disk is not synced; and to which.
-fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Groups)> {
+fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Vec<Groups>)> {
     let mut trial = disk.clone();
     trial.crash_as(prng, Crash::LoseAll);
     trial.forget_faults();
@@ -74,8 +74,9 @@ fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Gr
     let (_, after) = Log::open(trial, config).ok()?;
     // By positions: an older damage is another value once the header that has its roster is hit.
     let is_new = |it: &Damage| before.damage.iter().all(|old| old.positions != it.positions);
-    let groups = after.damage.into_iter().find(is_new)?.groups;
-    (!groups.covers(CATALOG_GROUP) && !groups.covers(NODE_RECORDS)).then_some((fault, groups))
+    let groups: Vec<_> = after.damage.into_iter().filter(is_new).map(|it| it.groups).collect();
+    let ends_node = |it: &Groups| it.covers(CATALOG_GROUP) || it.covers(NODE_RECORDS);
+    (!groups.is_empty() && !groups.iter().any(ends_node)).then_some((fault, groups))
 }
 
 impl Run<'_> {
@@ -91,7 +92,7 @@ impl Run<'_> {
         let Some((fault, groups)) = found else { return };
         self.world.record(Some(node), || What::Note("has a bit flipped in its log".into()));
         self.world.damage(node).expect("it is down").inject(fault);
-        self.watch.excuse(node, &groups);
+        groups.iter().for_each(|it| self.watch.excuse(node, it));
         self.rot.victim = Some(node);
         self.rot.victims.insert(node);
         self.counters.add("logs damaged", 1);

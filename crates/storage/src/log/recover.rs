@@ -1,6 +1,9 @@
 //! What of the batches found is the log. Damage after the highest durable position that any header claims is
 //! a torn tail: it is cut, and whatever past it could be read as valid is erased before anything is
 //! appended. Damage before it is corruption: told with file, offset and groups, and left as it is.
+//!
+//! One torn batch is not cut but counts as damage too: that which follows a damaged one. Only its header shows the
+//! other to be no tear, and a start may end before it has appended the next.
 
 use super::layout::{Before, HEADER, Header, Records, SECTOR};
 use super::roster::{GroupMask, Roster};
@@ -53,6 +56,8 @@ struct Walk<'a> {
     claimed: [Position; 2],
     last: Before,
     damage: Vec<Damage>,
+    /// Whether the last batch taken is damaged, and would pass for torn without the next.
+    needs_proof: bool,
     torn: Option<Torn>,
     planted: Planted,
 }
@@ -110,6 +115,7 @@ impl<'a> Walk<'a> {
             claimed: [Position(0); 2],
             last: Before::default(),
             damage: Vec::new(),
+            needs_proof: false,
             torn: None,
             planted,
         }
@@ -123,11 +129,15 @@ impl<'a> Walk<'a> {
             return true;
         }
         let broken = header.first > self.next || !item.found.whole;
-        if broken && self.next >= self.durable {
+        let is_proof = self.needs_proof && !self.planted.is(Mutant::EraseProof);
+        if broken && self.next >= self.durable && !is_proof {
             let (file, offset) = self.tail.map_or((item.slot, 0), |tail| (tail.slot, tail.offset));
             self.torn = Some(Torn { file: slots::name(file), offset });
             return false;
         }
+        // Behind a gap or as a proof, a batch is taken in any case.
+        let is_plain = header.first == self.next && !is_proof;
+        self.needs_proof = broken && is_plain && header.end() > self.start;
         if header.first > self.next {
             self.report_gap(item);
         }

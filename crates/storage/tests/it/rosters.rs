@@ -81,3 +81,32 @@ fn no_tag_makes_a_sector_begin_as_a_header() {
     let bytes = disk.content(FILE).unwrap();
     assert_eq!(bytes.chunks(512).filter(|it| it.starts_with(b"ATOLLWAL")).count(), 2);
 }
+
+/// Whether a second start says what the first has said, which appended nothing: of five batches, each whole or wrong in
+/// its header or in its content.
+fn damage_stays_known(planted: Planted) -> bool {
+    let sound = append(SimDisk::new(), &[&[1], &[2], &[3], &[4], &[5]], 8);
+    let config = LogConfig { planted, ..config(SEGMENT) };
+    (0..3_usize.pow(5)).all(|case| {
+        let mut disk = sound.clone();
+        for sector in 0..5 {
+            if let Some(byte) = [None, Some(40), Some(120)][case / 3_usize.pow(sector) % 3] {
+                let bit = (u64::from(sector) * 512 + byte) * 8;
+                disk.inject(Fault::BitFlip { file: FILE.into(), bit });
+            }
+        }
+        let (log, first, _) = open(disk, config).unwrap();
+        let (_, second, _) = open(log.into_disk(), config).unwrap();
+        let told = |it: storage::Recovery| {
+            (it.next, it.damage.into_iter().map(|it| it.positions).collect::<Vec<_>>())
+        };
+        told(first) == told(second)
+    })
+}
+
+/// Found by seed 987 of `--rot`: the second start cut what was acknowledged.
+#[test]
+fn damage_before_a_torn_batch_does_not_become_a_tear() {
+    assert!(damage_stays_known(Planted::NONE));
+    assert!(!damage_stays_known(Planted::one(Mutant::EraseProof)));
+}
