@@ -40,6 +40,7 @@ pub struct Node {
     pub(crate) groups: crate::census::Groups,
     /// What is known of all of them without a look at each.
     pub(crate) census: Census,
+    /// Which of their entries are recent.
     pub(crate) window: crate::window::Window,
     /// What a core emits while it is driven.
     pub(crate) effects: Scratch<raft::Raft>,

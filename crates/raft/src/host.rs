@@ -67,7 +67,7 @@ pub enum Request {
     /// Entries have grown old: they have the second hold of [`crate::Raft::set_hold`], and wait for no follower that is
     /// silent. A quiet group stays so.
     Age {
-        /// The last of them.
+        /// The last of them. Later ones that are old already stay so.
         upto: u64,
     },
     /// The host's spool has no room: it has forgotten its oldest entries.

@@ -31,7 +31,7 @@ impl Raft {
         if upto > self.commit {
             return Err(Ignored::UselessMark);
         }
-        self.old.0 = upto;
+        self.old.0 = self.old.0.max(upto);
         let is_silent =
             |it: &Progress| it.matched < upto && now.since(it.heard) > self.config.election.1;
         let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);

@@ -1,4 +1,4 @@
-//! A start applies entries as it reads them, so that it holds no more of them than the node did while it ran.
+//! A start applies entries as it reads them, so that it holds about as many of them as the node did while it ran.
 //!
 //! Raft keeps no commit index on disk, so a group notes now and then what it has applied and keeps in memory no more
 //! ([`Record::Applied`]). The snapshot, if there is one, and the entries up to a note are as good as a snapshot up to

@@ -3,6 +3,7 @@
 use super::*;
 use crate::backup::BackedUp;
 use crate::level::APPLIED_IN_MEMORY;
+use crate::message::Record;
 use crate::{DEFAULT_GROUP, Group, LEVEL};
 use stdx::Mutant;
 
@@ -140,6 +141,30 @@ fn a_start_holds_no_more_than_the_node_did() {
             (before..before + WINDOW / 4).contains(&after),
             "{table}: {before}, then {after} bytes"
         );
+    }
+}
+
+/// As after `Request::Rewrite`: no note can be followed, and there is no mark to carry term and vote.
+#[test]
+fn a_start_keeps_term_and_vote_without_a_snapshot_or_a_note_to_follow() {
+    let entries_last = |disk, config| {
+        seals::changed(disk, config, |mut records| {
+            records.sort_by_key(|it| {
+                matches!(it, Record::Raft { group, record: raft::Record::Entries { .. } } if *group > DEFAULT_GROUP)
+            });
+            records
+        })
+    };
+    let state = |trio: &Trio| -> Vec<_> {
+        trio.twelve(0).map(|it| (it.raft.term(), it.raft.vote(), it.raft.last_index())).collect()
+    };
+    for planted in [Planted::NONE, Planted::one(Mutant::RedoForgetsVote)] {
+        let mut trio = Trio::with_twelve("memory", narrow(LEVEL, planted));
+        LETTERS.for_each(|letter| trio.write_to(letter, 40));
+        let before = state(&trio);
+        assert_eq!(trio.restart_on(0, narrow(LEVEL, planted)(1), entries_last), []);
+        assert!(trio.twelve(0).all(|it| it.raft.mark().index == 0));
+        assert_eq!(state(&trio) == before, planted == Planted::NONE);
     }
 }
 

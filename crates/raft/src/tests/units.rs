@@ -747,7 +747,7 @@ fn old_entries_wait_for_a_follower_until_it_is_silent() {
     let mark = Mark { index: 3, term: 1, ..bench.core.mark().clone() };
     bench.step(at(1000), Input::Request(Request::Compact { mark }));
     assert_eq!(bench.core.mark().index, 3, "on both sides of a snapshot");
-    for (millis, upto, base) in [(1000, 7, 0), (1000, 4, 1), (2000, 4, 4)] {
+    for (millis, upto, base) in [(1000, 7, 0), (1000, 4, 1), (2000, 2, 4)] {
         bench.step(at(millis), Input::Request(Request::Age { upto }));
         assert_eq!(bench.core.base().index, base);
     }
