@@ -56,8 +56,10 @@ struct Walk<'a> {
     claimed: [Position; 2],
     last: Before,
     damage: Vec<Damage>,
-    /// Whether the last batch taken is damaged, and would pass for torn without the next.
-    needs_proof: bool,
+    /// Where damage begins that no header taken so far claims to be durable: it would pass for torn without the next.
+    unproved: Option<Position>,
+    /// File, offset and length of the headers for which torn batches are kept.
+    proofs: Vec<(u32, u64, u64)>,
     torn: Option<Torn>,
     planted: Planted,
 }
@@ -115,7 +117,8 @@ impl<'a> Walk<'a> {
             claimed: [Position(0); 2],
             last: Before::default(),
             damage: Vec::new(),
-            needs_proof: false,
+            unproved: None,
+            proofs: Vec::new(),
             torn: None,
             planted,
         }
@@ -129,15 +132,20 @@ impl<'a> Walk<'a> {
             return true;
         }
         let broken = header.first > self.next || !item.found.whole;
-        let is_proof = self.needs_proof && !self.planted.is(Mutant::EraseProof);
+        let is_proof = self.unproved.is_some() && !self.planted.is(Mutant::EraseProof);
         if broken && self.next >= self.durable && !is_proof {
             let (file, offset) = self.tail.map_or((item.slot, 0), |tail| (tail.slot, tail.offset));
             self.torn = Some(Torn { file: slots::name(file), offset });
             return false;
         }
-        // Behind a gap or as a proof, a batch is taken in any case.
-        let is_plain = header.first == self.next && !is_proof;
-        self.needs_proof = broken && is_plain && header.end() > self.start;
+        // Behind a gap or as a proof, a batch is taken in any case. Released damage counts: who says so may be cut.
+        if broken && !is_proof {
+            self.unproved = Some(self.next);
+        }
+        self.unproved.take_if(|first| *first < header.durable);
+        if !item.found.whole && header.first >= self.durable {
+            self.proofs.push((item.slot, header.offset, SECTOR.min(item.file_len - header.offset)));
+        }
         if header.first > self.next {
             self.report_gap(item);
         }
@@ -263,10 +271,12 @@ impl<'a> Walk<'a> {
     /// and after a failed sync even pages the kernel calls clean, so what is unsure is written once more.
     fn settle<D: Disk>(&self, disk: &mut D, erased: &[(u32, u64)]) -> Result<(), LogError> {
         let mut bytes = Vec::new();
-        for batch in self.kept.iter().filter(|batch| batch.first >= self.durable) {
-            bytes.resize(usize::try_from(batch.span).expect("it was scanned whole"), 0);
-            disk.read_at(&slots::name(batch.slot), batch.offset, &mut bytes)?;
-            disk.write_at(&slots::name(batch.slot), batch.offset, &bytes)?;
+        let whole = self.kept.iter().filter(|batch| batch.first >= self.durable);
+        let proofs = self.proofs.iter().copied();
+        for (slot, offset, span) in whole.map(|it| (it.slot, it.offset, it.span)).chain(proofs) {
+            bytes.resize(usize::try_from(span).expect("it was scanned whole"), 0);
+            disk.read_at(&slots::name(slot), offset, &mut bytes)?;
+            disk.write_at(&slots::name(slot), offset, &bytes)?;
         }
         let unsure = self.segments.iter().filter(|segment| segment.end > self.durable);
         let mut slots: Vec<u32> = unsure.map(|segment| segment.slot).collect();

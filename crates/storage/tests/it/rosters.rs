@@ -82,10 +82,26 @@ fn no_tag_makes_a_sector_begin_as_a_header() {
     assert_eq!(bytes.chunks(512).filter(|it| it.starts_with(b"ATOLLWAL")).count(), 2);
 }
 
+/// Five batches, with a sync behind those that `syncs` has a bit for. Only the last says that so many are released.
+fn five(syncs: u32, released: u64) -> SimDisk {
+    let (mut log, ..) = open(SimDisk::new(), config(SEGMENT)).unwrap();
+    for tag in 0..5 {
+        if tag == 4 {
+            log.release(stdx::Position(released));
+        }
+        let mut batch = Batch::new(log.next());
+        batch.push(tag, |out| out.extend([7; 8]));
+        log.append(&batch).unwrap();
+        if syncs >> tag & 1 == 1 {
+            log.sync().unwrap();
+        }
+    }
+    log.into_disk()
+}
+
 /// Whether a second start says what the first has said, which appended nothing: of five batches, each whole or wrong in
 /// its header or in its content.
-fn damage_stays_known(planted: Planted) -> bool {
-    let sound = append(SimDisk::new(), &[&[1], &[2], &[3], &[4], &[5]], 8);
+fn damage_stays_known(sound: &SimDisk, planted: Planted) -> bool {
     let config = LogConfig { planted, ..config(SEGMENT) };
     (0..3_usize.pow(5)).all(|case| {
         let mut disk = sound.clone();
@@ -97,16 +113,42 @@ fn damage_stays_known(planted: Planted) -> bool {
         }
         let (log, first, _) = open(disk, config).unwrap();
         let (_, second, _) = open(log.into_disk(), config).unwrap();
+        let start = first.start;
         let told = |it: storage::Recovery| {
-            (it.next, it.damage.into_iter().map(|it| it.positions).collect::<Vec<_>>())
+            let damaged =
+                it.damage.into_iter().flat_map(|it| it.positions.start.0..it.positions.end.0);
+            (it.next, damaged.filter(|at| *at >= start.0).collect::<Vec<_>>())
         };
-        told(first) == told(second)
+        // Not covered: the oldest header of all is lost, and only a batch that is cut says that nobody needs it.
+        let misses_its_beginning = case % 3 == 1 && second.start < start;
+        misses_its_beginning || told(first) == told(second)
     })
 }
 
 /// Found by seed 987 of `--rot`: the second start cut what was acknowledged.
 #[test]
 fn damage_before_a_torn_batch_does_not_become_a_tear() {
-    assert!(damage_stays_known(Planted::NONE));
-    assert!(!damage_stays_known(Planted::one(Mutant::EraseProof)));
+    for (syncs, released) in (16..32).flat_map(|syncs| (0..4).map(move |it| (syncs, it))) {
+        assert!(damage_stays_known(&five(syncs, released), Planted::NONE), "{syncs:b}, {released}");
+    }
+    assert!(!damage_stays_known(&five(31, 0), Planted::one(Mutant::EraseProof)));
+}
+
+/// After a sync that failed, reads show what the disk does not have.
+#[test]
+fn the_header_that_proves_damage_is_made_durable() {
+    let (mut log, ..) = open(five(31, 0), config(SEGMENT)).unwrap();
+    let mut batch = Batch::new(log.next());
+    batch.push(5, |out| out.extend([7; 8]));
+    log.disk_mut().inject(Fault::FailSync(0));
+    assert!(log.append(&batch).and_then(|()| log.sync()).is_err());
+    let mut disk = log.into_disk();
+    for sector in [4, 5] {
+        disk.inject(Fault::BitFlip { file: FILE.into(), bit: (sector * 512 + 120) * 8 });
+    }
+    let (log, first, _) = open(disk, config(SEGMENT)).unwrap();
+    let mut disk = log.into_disk();
+    disk.crash_as(&mut stdx::Prng::new(0), sim::disk::Crash::LoseAll);
+    let (_, second, _) = open(disk, config(SEGMENT)).unwrap();
+    assert_eq!((first.damage.len(), first), (2, second));
 }
