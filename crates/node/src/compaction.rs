@@ -10,7 +10,7 @@ use protocol::{Effects, Input};
 use stdx::{Mutant, Now};
 
 /// So many times the state may be kept in entries for whoever copies it: a follower, or a backup.
-const TOO_LONG: u64 = 4;
+pub(crate) const TOO_LONG: u64 = 4;
 
 /// So many times the state a replica takes in entries while it is being rebuilt.
 const REBUILD_ROOM: u64 = 2;
@@ -71,11 +71,13 @@ impl Node {
 
     /// Tells a group's core which entries stay in memory.
     pub(crate) fn hold_log(&mut self, id: GroupId) {
-        let [room, with_old] = [self.log_room(id), self.room_of_old(id)]
+        // A follower that is slow in one group is so in all.
+        let share = TOO_LONG * self.config.snapshot_bytes / self.census.len().max(1) as u64;
+        let [room, with_old, share] = [self.log_room(id), self.room_of_old(id), share]
             .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
         let planted = self.config.planted;
         let group = self.groups.get_mut(&id).expect("just seen");
-        group.raft.set_hold(room, with_old);
+        group.raft.set_hold(room, with_old, with_old.max(share));
         group.raft.pin(group.fetched_at().filter(|_| !planted.is(Mutant::TrimBehindRebuild)));
     }
 

@@ -84,6 +84,7 @@ pub(crate) fn rebuild(
         groups: Default::default(),
         census: Default::default(),
         window: Default::default(),
+        crowds: Default::default(),
         effects: Default::default(),
         quorums,
         damaged: BTreeMap::new(),

@@ -5,6 +5,7 @@
 //! mark is durable, and because the log keeps the order, the chunks are then durable as well. A chunk follows
 //! when the one before it is durable, so a snapshot never holds more than one chunk of the log's bandwidth.
 
+mod crowd;
 mod line;
 
 use crate::api::{Config, Event};
@@ -13,6 +14,7 @@ use crate::machine::Machine;
 use crate::message::{Content, GroupId, Record};
 use crate::seal::Chunks;
 use crate::state::Node;
+pub(crate) use crowd::Crowd;
 pub(crate) use line::{Claimant, Line};
 use protocol::{Effects, Input};
 use raft::Mark;
@@ -360,6 +362,9 @@ impl Node {
         {
             self.end_view(id); // Of an older transfer, which is over.
         }
+        if !has_view && !self.has_room_to_send(id, to) {
+            return; // Not in line either, where it would keep the group from its own snapshots.
+        }
         // Later than at its first chunk the view is gone: the core starts over.
         let may_begin =
             !has_view && seq == 0 && self.queue_for_view(now, id, Claimant::Follower(to));
@@ -373,6 +378,7 @@ impl Node {
         }
         if may_begin && group.view.is_none() {
             self.freeze(id, purpose);
+            self.join_crowd(id, to);
         } else if !has_view {
             return; // The core asks again.
         }

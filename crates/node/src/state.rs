@@ -42,6 +42,8 @@ pub struct Node {
     pub(crate) census: Census,
     /// Which of their entries are recent.
     pub(crate) window: crate::window::Window,
+    /// By the node that receives them.
+    pub(crate) crowds: BTreeMap<NodeId, crate::snapshot::Crowd>,
     /// What a core emits while it is driven.
     pub(crate) effects: Scratch<raft::Raft>,
     /// The replicas of keyspaces over quorums.

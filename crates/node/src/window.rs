@@ -84,6 +84,7 @@ impl Node {
         }
         if self.window.unnoted > width / NOTES {
             self.window.unnoted = 0;
+            self.thin_crowds(out);
             for id in core::mem::take(&mut self.window.stirred) {
                 self.note_applied(id, out);
             }

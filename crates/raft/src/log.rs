@@ -33,14 +33,31 @@ pub(crate) struct Room {
     pub(crate) all: usize,
     /// The last entry that may go without a snapshot.
     pub(crate) upto: u64,
-    /// For entries up to an index that may go, no more bytes than these.
-    pub(crate) old: (u64, usize),
+    pub(crate) old: Old,
+}
+
+/// Entries that have less room: see [`crate::Request::Age`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Old {
+    /// The last of them.
+    pub(crate) upto: u64,
+    /// Bytes in all, where they may go.
+    pub(crate) hold: usize,
+    /// Bytes behind the mark, where a follower takes them.
+    pub(crate) owed: usize,
+}
+
+impl Old {
+    pub(crate) const NONE: Old = Old { upto: 0, hold: usize::MAX, owed: usize::MAX };
 }
 
 impl Room {
     /// As it is for the entry at `index`.
     fn of(self, index: u64) -> Room {
-        let most = if index <= self.old.0.min(self.upto) { self.old.1 } else { usize::MAX };
+        if index > self.old.upto {
+            return self;
+        }
+        let most = if index <= self.upto { self.old.hold } else { self.old.owed };
         Room { behind: self.behind.min(most), all: self.all.min(most), ..self }
     }
 }

@@ -15,11 +15,15 @@ use stdx::Bytes;
 /// A transfer's number and a chunk's place in it.
 type Place = (u64, u64);
 
+/// A transfer that does not move starts over after so many tries.
+const TRIES: u32 = 8;
+
 impl Raft {
     /// How many bytes of entries stay in memory from now on. A host whose snapshot weighs little need not keep many.
     /// Those that are [old](crate::Request::Age) stay only while there are no more than `with_old`.
-    pub fn set_hold(&mut self, bytes: usize, with_old: usize) {
-        (self.config.hold_bytes, self.old.1) = (bytes, with_old);
+    /// For a follower that takes them they stay until a snapshot has them, and `owed` bytes of them beyond that.
+    pub fn set_hold(&mut self, bytes: usize, with_old: usize, owed: usize) {
+        (self.config.hold_bytes, self.old.hold, self.old.owed) = (bytes, with_old, owed);
     }
 
     /// The entry before the first that is in memory. It is committed.
@@ -31,7 +35,7 @@ impl Raft {
         if upto > self.commit {
             return Err(Ignored::UselessMark);
         }
-        self.old.0 = self.old.0.max(upto);
+        self.old.upto = self.old.upto.max(upto);
         let is_silent =
             |it: &Progress| it.matched < upto && now.since(it.heard) > self.config.election.1;
         let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
@@ -48,9 +52,18 @@ impl Raft {
 
     /// The host has the chunk for `to` and holds it back on purpose: that is no reason to start over.
     pub fn excuse_transfer(&mut self, to: NodeId) {
+        self.set_tries(to, 0);
+    }
+
+    /// The host has dropped its view for `to`: the next try starts over, and lets go of the entries since.
+    pub fn abandon_transfer(&mut self, to: NodeId) {
+        self.set_tries(to, TRIES);
+    }
+
+    fn set_tries(&mut self, to: NodeId, tries: u32) {
         let progress = self.leader_mut().ok().and_then(|leader| leader.followers.get_mut(&to));
         if let Some(Flow::Snapshot(transfer)) = progress.map(|it| &mut it.flow) {
-            transfer.tries = 0;
+            transfer.tries = tries;
         }
     }
 
@@ -174,7 +187,6 @@ impl Raft {
     /// host was busy with another snapshot, or the follower's host could not stage it. After some tries the
     /// transfer starts over.
     pub(crate) fn resend_chunk(&mut self, to: NodeId, now: Instant, out: &mut Effects<Raft>) {
-        const TRIES: u32 = 8;
         let (term, patience) = (self.term, self.config.election.0);
         let Ok(leader) = self.leader_mut() else { return };
         let progress = leader.followers.get_mut(&to).expect("a follower for each peer");

@@ -31,7 +31,7 @@ pub struct Raft {
     /// Entries after this one stay in memory, whatever they weigh: see [`Raft::pin`].
     pub(crate) pinned: u64,
     /// Up to which index entries are old, and their hold: see [`crate::Request::Age`].
-    pub(crate) old: (u64, usize),
+    pub(crate) old: crate::log::Old,
     /// Election timeout, or the leader's next heartbeat.
     pub(crate) deadline: Instant,
     /// When this replica last heard from a leader, of whatever term: it promised then to let nobody else lead for
@@ -204,7 +204,7 @@ impl Raft {
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
             pinned: u64::MAX,
-            old: (0, usize::MAX),
+            old: crate::log::Old::NONE,
             deadline: now,
             // A lease it helped to give before the crash may still run: it acts as if it had just heard.
             // Who never knew a term has helped nobody.

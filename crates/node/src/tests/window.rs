@@ -205,3 +205,32 @@ fn tables_on_disk_share_one_backlog() {
     let (ours, each) = (backlog(Planted::NONE), backlog(Planted::one(Mutant::BacklogEach)));
     assert!(ours < 5 << 20 && each > 10 << 20, "{ours} and {each} bytes");
 }
+
+/// The most that a leader holds while a follower that was away gets all partitions slowly, and all are written.
+fn held_for_transfers(planted: Planted) -> usize {
+    let config =
+        |n| Config { transfer_rate: 1_000, chunk_bytes: 1_000, ..narrow(LEVEL, planted)(n) };
+    let mut trio = Trio::with_twelve("memory", config);
+    trio.cut = Some(NodeId(3));
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER o TO 1"]), "+OK");
+    LETTERS.for_each(|letter| trio.write_to(letter, 4));
+    trio.cut = None;
+    let mut most = 0;
+    for letter in LETTERS.cycle().take(1_500) {
+        assert_eq!(trio.run(0, 1, &[&format!("SET o:{letter}0 {}", "v".repeat(1_000))]), "+OK");
+        trio.turns(30);
+        most = most.max(trio.bytes_held(0));
+    }
+    trio.turns(70_000);
+    let applied = |n| trio.twelve(n).map(|it| it.machine.applied()).collect::<Vec<_>>();
+    assert_eq!(applied(2), applied(0), "it catches up");
+    most
+}
+
+#[test]
+fn transfers_share_what_is_kept_for_them() {
+    let (ours, each) =
+        (held_for_transfers(Planted::NONE), held_for_transfers(Planted::one(Mutant::KeepView)));
+    assert!(ours < 7 * WINDOW && each > 12 * WINDOW, "{ours} and {each} bytes");
+}

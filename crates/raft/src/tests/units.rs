@@ -729,7 +729,7 @@ fn ahead_of_a_follower(hold: usize) -> (Bench, NodeId) {
     bench.step(at(1000), Input::Deadline);
     bench.hear(PEER, Message::PreVoteReply { term: 1, granted: true });
     bench.hear(PEER, Message::VoteReply { term: 1, granted: true });
-    bench.core.set_hold(hold, 0);
+    bench.core.set_hold(hold, 0, usize::MAX);
     let slow = NodeId(3);
     bench.hear(slow, Message::AppendAck { term: 1, matched: 1 });
     for context in 0..5 {
@@ -749,6 +749,19 @@ fn old_entries_wait_for_a_follower_until_it_is_silent() {
     assert_eq!(bench.core.mark().index, 3, "on both sides of a snapshot");
     for (millis, upto, base) in [(1000, 7, 0), (1000, 4, 1), (2000, 2, 4)] {
         bench.step(at(millis), Input::Request(Request::Age { upto }));
+        assert_eq!(bench.core.base().index, base);
+    }
+}
+
+#[test]
+fn behind_a_snapshot_a_follower_is_owed_only_so_much_of_what_is_old() {
+    let (mut bench, _) = ahead_of_a_follower(usize::MAX);
+    bench.core.config.keep_bytes = usize::MAX;
+    bench.core.set_hold(usize::MAX, 0, 0);
+    let mark = Mark { index: 3, term: 1, ..bench.core.mark().clone() };
+    bench.step(at(1000), Input::Request(Request::Compact { mark }));
+    for (upto, base) in [(2, 2), (5, 3)] {
+        bench.step(at(1000), Input::Request(Request::Age { upto }));
         assert_eq!(bench.core.base().index, base);
     }
 }
