@@ -24,12 +24,22 @@ impl Abd {
         let operation = Operation { context, key, wish, phase: Phase::Query(Heard::new()) };
         let before = self.operations.insert(ticket, operation);
         assert!(before.is_none(), "two operations under ticket {ticket}");
-        self.timers.set(Timer::Patience(ticket), Some(now.mono + self.config.patience));
+        self.wait_for(now, ticket);
         self.timers.set(Timer::GiveUp(ticket), Some(now.mono + self.config.give_up));
         match newest.filter(|_| self.config.planted.is(Mutant::TagUnasked)) {
             Some(newest) => self.propagate(ticket, newest, NodeSet::new(), out),
             None => self.ask(ticket, out),
         }
+    }
+
+    /// An operation is asked again if it takes much longer than the owners that answer have taken lately.
+    pub(crate) fn wait_for(&mut self, now: Now, ticket: u64) {
+        assert!(self.operations.contains_key(&ticket), "it waits for nothing");
+        let learns = !self.config.planted.is(Mutant::FixedPatience);
+        let heard =
+            self.owners().iter().filter(|id| learns && self.patience.has_heard(now.mono, *id));
+        let again = now.mono + self.patience.with(heard);
+        self.timers.set(Timer::Patience(ticket), Some(again));
     }
 
     /// Names an operation in an epoch.

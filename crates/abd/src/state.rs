@@ -6,7 +6,7 @@ use crate::{Change, Configuration, Standing, Tag, Version};
 use alloc::collections::BTreeMap;
 use core::fmt;
 use protocol::{NodeId, NodeSet, Now, Position, Prng};
-use stdx::{Bytes, Duration, Planted, Timers};
+use stdx::{Bytes, Duration, Patience, Planted, Timers};
 
 /// What a replica is told when it starts.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub struct Config {
     pub answers: usize,
     /// W: so many hold what an operation has ended with.
     pub acks: usize,
-    /// Who has not answered for so long is asked again.
+    /// Who has not answered for so long is asked again; for longer, where answers take longer ([`Patience`]).
     pub patience: Duration,
     /// An operation fails after this.
     pub give_up: Duration,
@@ -54,6 +54,7 @@ pub struct Abd {
     /// What is coordinated here, by ticket.
     pub(crate) operations: BTreeMap<u64, Operation>,
     pub(crate) timers: Timers<Timer>,
+    pub(crate) patience: Patience,
     /// The last ticket given out.
     pub(crate) tickets: u64,
     /// Writes that began here in this life.
@@ -206,6 +207,7 @@ impl Abd {
             table: Table::default(),
             operations: BTreeMap::new(),
             timers: Timers::default(),
+            patience: Patience::new(config.patience, config.give_up),
             // Answers to what an earlier life has asked are answers to nothing.
             tickets: rng.next_u64() >> 16,
             writes: config.sequence,

@@ -29,6 +29,7 @@ impl Protocol for Abd {
 
     fn step(&mut self, now: Now, input: Input<Abd>, out: &mut Effects<Abd>) {
         let before = out.reached();
+        let tickets = self.tickets;
         let handled = match input {
             Input::Message { from, message } => self.on_message((now, from), message, out),
             Input::Request(request) => self.on_request(now, request, out),
@@ -38,6 +39,7 @@ impl Protocol for Abd {
             }
         };
         self.ignored = handled.err();
+        self.patience.asked(now.mono, tickets, self.tickets);
         if out.reached() > before {
             self.shorten(out);
         }
@@ -98,6 +100,9 @@ impl Abd {
         message: Message,
         out: &mut Effects<Abd>,
     ) -> Handled {
+        if let Message::Answer { ticket, .. } | Message::Stored { ticket } = message {
+            self.patience.answered(now.mono, from, ticket);
+        }
         match message {
             Message::Query { ticket, key } => self.on_query(from, (0, ticket, &key), out),
             Message::QueryIn { epoch, ticket, key } => {
@@ -128,8 +133,7 @@ impl Abd {
         while let Some(timer) = self.timers.expired(now.mono) {
             match timer {
                 Timer::Patience(ticket) => {
-                    let again = now.mono + self.config.patience;
-                    self.timers.set(Timer::Patience(ticket), Some(again));
+                    self.wait_for(now, ticket);
                     self.ask_again(ticket, out);
                 }
                 Timer::GiveUp(ticket) => self.fail(ticket, out),

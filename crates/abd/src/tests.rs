@@ -1,6 +1,7 @@
 //! Scripts (testdata), bytes (golden), and random worlds whose histories are judged, with planted bugs.
 
 mod explore;
+mod far;
 #[path = "../../sim/tests/shared/golden.rs"]
 mod golden;
 mod language;

@@ -5,6 +5,9 @@
 //! well, but only when it has been through all parts: by then it holds everything that the other did when the clock
 //! was sent, or something newer. A key that the other does not have is thereby known to have been deleted there, not
 //! to be missing.
+//!
+//! Amid writes the trees always differ, by those on their way, and to look for each would take a round trip or two. So
+//! a comparison also ends when the asker's clock has overtaken that one: it knows by then all that the other did.
 
 use crate::message::Part;
 use crate::step::Handled;
@@ -127,6 +130,7 @@ impl Leaderless {
     /// The answer: what differs is looked into.
     pub(crate) fn on_compared(
         &mut self,
+        now: Now,
         from: NodeId,
         ticket: u64,
         said: (Dots, u64, Hybrid),
@@ -136,7 +140,9 @@ impl Leaderless {
         let comparison = self.asked(from, ticket)?;
         let Question::Sums(part) = comparison.open else { return Err(Ignored::Malformed) };
         comparison.said.get_or_insert(said);
-        let Some(theirs) = sums else { return Ok(self.next_question(out)) };
+        let Some(theirs) = sums else {
+            return Ok(self.has_overtaken(now) || self.next_question(out));
+        };
         let theirs: BTreeMap<u64, u64> = theirs.into_iter().filter(|(b, _)| *b < 256).collect();
         let ours: BTreeMap<u64, u64> = self.table.tree.within(part).collect();
         let all: BTreeSet<u64> = theirs.keys().chain(ours.keys()).copied().collect();
@@ -153,6 +159,7 @@ impl Leaderless {
             });
         }
         let comparison = self.sweep.comparison.as_mut().expect("just seen");
+        self.rng.shuffle(&mut questions);
         comparison.rest.extend(questions);
         Ok(self.next_question(out))
     }
@@ -230,7 +237,7 @@ impl Leaderless {
                 self.take_over(now, (&place, Known::default()), (&clock, &ahead), out);
             }
         }
-        Ok(self.next_question(out))
+        Ok(self.has_overtaken(now) || self.next_question(out))
     }
 
     /// Keeps what another knows of a key beside its `clock`. That may be long, and of it only two parts say anything
@@ -256,6 +263,17 @@ impl Leaderless {
         }
         comparison.tries = 0;
         Ok(comparison)
+    }
+
+    /// Whether all has arrived that the other had at first, and more. Trees show what clocks cannot, such as keys that
+    /// only one has forgotten: so they are gone through if that is quick, or nothing is written; else at least one
+    /// path to its end, another each time.
+    fn has_overtaken(&self, now: Now) -> bool {
+        let comparison = self.sweep.comparison.as_ref().expect("it was just answered");
+        let (theirs, ..) = comparison.said.as_ref().expect("every comparison begins with sums");
+        now.mono.since(comparison.begun) > self.config.patience
+            && (self.table.clock.covers(theirs) || self.config.planted.is(Mutant::CompareHalfway))
+            && !theirs.covers(&self.table.clock)
     }
 
     /// Goes on, or takes over the other's clock; true if that was all.

@@ -30,7 +30,8 @@ pub struct Config {
     /// A read waits until as many owners as it asks have what it shows (`repair`). Only where nobody stands in for
     /// owners.
     pub repairs_first: bool,
-    /// Who has not answered for so long is taken for absent, and others are asked.
+    /// Who has not answered for so long is taken for absent, and others are asked. All but reads wait longer for one
+    /// whose answers take longer ([`stdx::Patience`]).
     pub patience: Duration,
     /// An operation fails after this.
     pub give_up: Duration,

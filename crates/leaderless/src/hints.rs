@@ -41,7 +41,7 @@ struct Offer {
     place: Place,
     to: NodeId,
     changes: u64,
-    /// Until then it may still be on its way: a long one, or one behind that.
+    /// Until then it may still be on its way, or its answer.
     until: Instant,
 }
 
@@ -209,8 +209,8 @@ impl Leaderless {
             let sent = bytes.entry(to).or_default();
             *sent += values.map(|it| it.len()).sum::<usize>();
             // A link has the usual patience for each MiB.
-            let until =
-                now.mono + self.config.patience * u32::try_from(*sent >> 20).unwrap_or(u32::MAX);
+            let carried = self.config.patience * u32::try_from(*sent >> 20).unwrap_or(u32::MAX);
+            let until = now.mono + carried.max(self.patience(now, [to]));
             chosen.push(Offer { place: place.clone(), to, changes: hint.changes, until });
             if chosen.len() == OFFERS {
                 break;

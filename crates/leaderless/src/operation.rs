@@ -9,7 +9,7 @@ use crate::{Known, Leaderless};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use clock::{Dot, Dots};
-use protocol::{Effects, Instant, NodeId, NodeSet, Now};
+use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Now};
 use stdx::Duration;
 
 /// A read or a write on its way.
@@ -103,8 +103,32 @@ impl Leaderless {
         let before = self.operations.insert(ticket, operation);
         assert!(before.is_none(), "two operations under ticket {ticket}");
         assert!(ticket > 0, "0 wants no answer");
-        self.timers.set(Timer::Patience(ticket), Some(now.mono + self.config.patience));
+        self.wait_for(now, ticket);
         self.timers.set(Timer::GiveUp(ticket), Some(now.mono + self.config.give_up));
+    }
+
+    /// How long to wait for all of these. Who has been silent for an operation's time is not slow, but gone.
+    pub(crate) fn patience(&self, now: Now, with: impl IntoIterator<Item = NodeId>) -> Duration {
+        let is_there =
+            |id: &NodeId| !self.silent.contains(id) || self.patience.has_heard(now.mono, *id);
+        let learns = !self.config.planted.is(Mutant::FixedPatience);
+        self.patience.with(with.into_iter().filter(|id| learns && is_there(id)))
+    }
+
+    /// A read does not wait longer for one that is slow: it asks another.
+    fn wait_for(&mut self, now: Now, ticket: u64) {
+        let Some(operation) = self.operations.get(&ticket) else { return };
+        let patience = match &operation.task {
+            Task::Gather { .. } | Task::List { .. } => self.config.patience,
+            Task::Repair { holders, .. } => {
+                self.patience(now, operation.asked.iter().filter(|id| !holders.contains(*id)))
+            }
+            Task::Spread { missing, .. } => {
+                let awaited = missing.iter().map(|(owner, instead)| instead.unwrap_or(*owner));
+                self.patience(now, awaited.filter(|id| self.config.learner != Some(*id)))
+            }
+        };
+        self.timers.set(Timer::Patience(ticket), Some(now.mono + patience));
     }
 
     pub(crate) fn end(&mut self, ticket: u64) -> Operation {
@@ -168,12 +192,12 @@ impl Leaderless {
         };
         let me = self.config.id;
         self.silent.extend(quiet.into_iter().filter(|id| *id != me));
-        self.timers.set(Timer::Patience(ticket), Some(now.mono + self.config.patience));
         match operation.task {
             Task::Gather { .. } => self.ask_more(now, ticket, out),
             Task::Repair { .. } => self.repair_more(now, ticket, out),
             Task::List { .. } => self.list_more(ticket, out),
             Task::Spread { .. } => self.spread_again(now, ticket, out),
         }
+        self.wait_for(now, ticket);
     }
 }

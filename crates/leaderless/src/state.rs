@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use clock::{Dots, Hybrid};
 use core::fmt;
 use protocol::{Instant, NodeId, NodeSet, Now, Prng};
-use stdx::{Bytes, Duration, Timers};
+use stdx::{Bytes, Duration, Patience, Timers};
 
 /// After so many steps more is checked than what was touched: so many keys, and the hints if they are no more.
 const DEEP_EVERY: u64 = 1024;
@@ -35,6 +35,7 @@ pub struct Leaderless {
     pub(crate) operations: BTreeMap<u64, Operation>,
     /// Replicas that were asked something, did not answer in time, and have not been heard since.
     pub(crate) silent: BTreeSet<NodeId>,
+    pub(crate) patience: Patience,
     pub(crate) timers: Timers<Timer>,
     pub(crate) sweep: Sweep,
     pub(crate) cleaning: Option<Cleaning>,
@@ -108,6 +109,7 @@ impl Leaderless {
             hints: Hints::default(),
             operations: BTreeMap::new(),
             silent: BTreeSet::new(),
+            patience: Patience::new(config.patience, config.give_up),
             timers: Timers::default(),
             sweep: Sweep::default(),
             cleaning: None,

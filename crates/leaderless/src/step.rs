@@ -26,7 +26,7 @@ impl Protocol for Leaderless {
 
     fn step(&mut self, now: Now, input: Input<Leaderless>, out: &mut Effects<Leaderless>) {
         self.steps += 1;
-        let before = out.reached();
+        let (before, tickets) = (out.reached(), self.tickets);
         let handled = match input {
             Input::Message { from, message } => self.on_message(now, from, message, out),
             Input::Request(request) => self.on_request(now, request, out),
@@ -36,6 +36,7 @@ impl Protocol for Leaderless {
             }
         };
         self.ignored = handled.err();
+        self.patience.asked(now.mono, tickets, self.tickets);
         if out.reached() > before {
             self.shorten(out);
             self.hurry(now);
@@ -95,6 +96,12 @@ impl Leaderless {
             return Err(Ignored::Stranger);
         }
         self.silent.remove(&from);
+        if let Message::Stored { ticket }
+        | Message::Owes { ticket, .. }
+        | Message::Compared { ticket, .. } = message
+        {
+            self.patience.answered(now.mono, from, ticket);
+        }
         match message {
             Message::Read { ticket, key } => self.on_asked(now, from, (ticket, &key), out),
             Message::Answer { ticket, known, ages } => {
@@ -117,7 +124,7 @@ impl Leaderless {
             }
             Message::Compared { ticket, clock, settled, horizon, sums } => {
                 let said = (clock, settled, horizon);
-                let over = self.on_compared(from, ticket, said, sums, out)?;
+                let over = self.on_compared(now, from, ticket, said, sums, out)?;
                 self.compared(now, over, out);
                 Ok(())
             }

@@ -145,8 +145,11 @@ impl Leaderless {
     }
 
     fn be_patient(&mut self, now: Now) {
-        let times = self.sweep.comparison.as_ref().map_or(1, Comparison::patience);
-        self.timers.set(Timer::Sweep, Some(now.mono + self.config.patience * times));
+        let patience = match &self.sweep.comparison {
+            Some(it) => self.patience(now, [it.with]).max(self.config.patience * it.patience()),
+            None => self.patience(now, self.sweep.waiting.iter()),
+        };
+        self.timers.set(Timer::Sweep, Some(now.mono + patience));
     }
 
     /// An owner asks whether hints are held here.

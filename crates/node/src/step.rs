@@ -52,6 +52,10 @@ impl Protocol for Node {
 
     fn end_turn(&mut self, now: Now, out: &mut Effects<Node>) {
         while !self.stopped {
+            if self.admit_writes(now, out) {
+                self.follow_up(now, out);
+                continue;
+            }
             // Reads first: behind entries, a follower would confirm them only after its sync.
             if self.unasked.is_empty() {
                 self.begin_rounds(now, out);

@@ -211,6 +211,10 @@ pub enum Mutant {
     IgnoreContext,
     /// leaderless: an owner takes over another's clock before it has all that the clock speaks of.
     AdoptClockEarly,
+    /// leaderless: amid writes a comparison ends early, whatever the other's clock had.
+    CompareHalfway,
+    /// leaderless, abd: all are waited for equally long, however far or busy they are.
+    FixedPatience,
     /// leaderless: a sweep counts as whole although somebody still holds hints.
     CloseDespiteHints,
     /// leaderless: a tombstone is dropped although not all owners have seen it.

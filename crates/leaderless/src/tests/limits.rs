@@ -9,12 +9,12 @@ use stdx::{Bytes, Duration, Instant};
 
 const OWNER: NodeId = NodeId(1);
 
-fn key(number: u64) -> Bytes {
+pub(super) fn key(number: u64) -> Bytes {
     number.to_le_bytes().as_slice().into()
 }
 
 /// A write of a hundred bytes.
-fn known(count: u64) -> Known {
+pub(super) fn known(count: u64) -> Known {
     let value = Some([7; 100].as_slice().into());
     let (stamp, after) = (Hybrid::default(), Dots::default());
     let version = Version { value, expires: None, stamp, after };
@@ -22,7 +22,11 @@ fn known(count: u64) -> Known {
 }
 
 /// What it says in return, all durable.
-fn hears(core: &mut Leaderless, at: Instant, input: Input<Leaderless>) -> Vec<(NodeId, Message)> {
+pub(super) fn hears(
+    core: &mut Leaderless,
+    at: Instant,
+    input: Input<Leaderless>,
+) -> Vec<(NodeId, Message)> {
     let mut effects = Effects::new(Position(core.steps << 20 | 1 << 40));
     core.step(Now { mono: at, ..Now::default() }, input, &mut effects);
     core.check();

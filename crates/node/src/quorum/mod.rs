@@ -13,6 +13,7 @@
 //! | `epochs` | so do registers, from one epoch to the next |
 //! | `handover` | some keys go to another partition: what the catalog's leader asks |
 //! | `slices` | what each node does for that |
+//! | `gate` | writers give way to it |
 //! | `strays` | what requests have to mind afterwards |
 //! | `survey` | how large and how busy a partition is |
 //! | `leave` | replicas of keyspaces that were dropped |
@@ -37,6 +38,7 @@
 mod beaten;
 mod contract;
 mod epochs;
+mod gate;
 mod handover;
 mod leave;
 mod memory;
@@ -121,6 +123,8 @@ pub(crate) struct Quorums {
     said: VecDeque<(GroupId, Said)>,
     /// Batches of commands, by the number of the gateway's request.
     running: BTreeMap<u64, Running>,
+    /// Of partitions that are written while their keys are copied.
+    gates: BTreeMap<GroupId, gate::Gate>,
     /// What the cores were asked, for which key of which command of which batch.
     asked: BTreeMap<u64, run::Part>,
     contexts: u64,
@@ -166,6 +170,7 @@ impl Quorums {
         let member = self.members.remove(&id)?;
         member.pinned.iter().for_each(|at| _ = self.pins.remove(&(*at, id)));
         self.weight -= member.weight;
+        self.gates.remove(&id);
         self.unlisted.remove(&member.info.keyspace.name);
         Some(member)
     }

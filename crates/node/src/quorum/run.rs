@@ -187,11 +187,9 @@ impl Node {
         }
     }
 
-    /// The gateway asks a keyspace over quorums, perhaps not for the first time.
-    pub(crate) fn ask_quorum(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
-        if self.quorums.running.contains_key(&number) {
-            return;
-        }
+    /// Begins a request of the gateway, unless that has given it up.
+    pub(super) fn run_batch(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
+        assert!(!self.quorums.running.contains_key(&number), "a batch is begun twice");
         let Some(op) = self.gateway.ops.get(&number) else { return };
         let (group, operation) = (op.group, op.operation.clone());
         if let Some(epoch) = self.outdated(group, op.epoch) {

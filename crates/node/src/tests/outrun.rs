@@ -145,17 +145,44 @@ impl Trio {
     }
 }
 
-#[test]
-fn keys_over_quorums_go_in_larger_pieces_when_they_are_outrun() {
-    for (planted, ends) in [(Planted::NONE, true), (Planted::one(Mutant::FixedPieces), false)] {
-        for clauses in ["REPLICATION abd", "CONSISTENCY eventual REPLICATION quorum CONFLICT lww"] {
+const QUORUM: &str = "CONSISTENCY eventual REPLICATION quorum CONFLICT lww";
+
+/// A split over quorums ends under so many clients with values so long, and not with this bug.
+fn splits_under(load: (u64, usize), mutant: Mutant) {
+    for (planted, ends) in [(Planted::NONE, true), (Planted::one(mutant), false)] {
+        for clauses in ["REPLICATION abd", QUORUM] {
             let mut trio = Writer::new(clauses, 0, |n| Config { planted, ..narrow(n) }).trio;
             let is_split = |trio: &Trio| {
                 trio.nodes[0].0.core().catalog().get("orders").unwrap().scheme.partitions() == 2
             };
-            assert_eq!(trio.saturate(0, (4, 600), 2_500, is_split), ends, "{clauses}");
+            assert_eq!(trio.saturate(0, load, 2_500, is_split), ends, "{clauses}");
+            assert!(trio.replies.iter().all(|(.., it)| !it.starts_with('-')), "{clauses}");
         }
     }
+}
+
+#[test]
+fn keys_over_quorums_go_in_larger_pieces_when_they_are_outrun() {
+    splits_under((4, 600), Mutant::FixedPieces);
+}
+
+#[test]
+fn writers_over_quorums_give_way_when_they_outrun_the_largest_pieces() {
+    splits_under((12, 4_000), Mutant::OutrunCopy);
+}
+
+#[test]
+fn a_write_that_needs_nobody_else_is_not_kept_for_long_behind_one_that_does() {
+    let mut writer = Writer::new(QUORUM, 0, narrow);
+    writer.trio.cut = Some(NodeId(3));
+    writer.trio.turns(2_000);
+    assert!(writer.is_copied());
+    let trio = &mut writer.trio;
+    trio.commands(0, 2, &[&format!("ATOLL WITH W=3 SET orders:a {}", "v".repeat(5_000))]);
+    let began = trio.now;
+    assert_eq!(trio.run(0, 1, &["SET orders:b 1"]), "+OK");
+    let took = (trio.now - began) / 1_000_000;
+    assert!((625..645).contains(&took), "{took}");
 }
 
 #[test]
