@@ -23,6 +23,7 @@ impl Raft {
     /// Those that are [old](crate::Request::Age) stay only while there are no more than `with_old`.
     /// For a follower that takes them they stay until a snapshot has them, and `owed` bytes of them beyond that.
     pub fn set_hold(&mut self, bytes: usize, with_old: usize, owed: usize) {
+        assert!(with_old <= owed, "less is kept for a follower than for nobody");
         (self.config.hold_bytes, self.old.hold, self.old.owed) = (bytes, with_old, owed);
     }
 
@@ -36,6 +37,7 @@ impl Raft {
             return Err(Ignored::UselessMark);
         }
         self.old.upto = self.old.upto.max(upto);
+        assert!(self.old.upto <= self.commit, "an entry is old, and not committed");
         let is_silent =
             |it: &Progress| it.matched < upto && now.since(it.heard) > self.config.election.1;
         let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
