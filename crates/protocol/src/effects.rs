@@ -8,6 +8,7 @@ use stdx::{NodeId, Position};
 /// The out-parameter of [`Protocol::step`]. Effects are append-only: nothing emitted is edited later.
 pub struct Effects<P: Protocol> {
     pub(crate) reached: Position,
+    pub(crate) unwritten: usize,
     pub(crate) records: Vec<P::Record>,
     pub(crate) sends: Vec<(Position, NodeId, P::Message)>,
     pub(crate) early_sends: Vec<(NodeId, P::Message)>,
@@ -38,6 +39,7 @@ impl<P: Protocol> Effects<P> {
     pub fn new(reached: Position) -> Effects<P> {
         Effects {
             reached,
+            unwritten: 0,
             records: Vec::new(),
             sends: Vec::new(),
             early_sends: Vec::new(),
@@ -50,6 +52,12 @@ impl<P: Protocol> Effects<P> {
     /// The position that the next record will get: all records before it come first in the log.
     pub fn reached(&self) -> Position {
         self.reached
+    }
+
+    /// Bytes of the records of earlier steps that wait for the write under way. The host sets no limit: a core that
+    /// others can feed faster than its disk writes has to. Always 0 for a core within another.
+    pub fn unwritten(&self) -> usize {
+        self.unwritten
     }
 
     /// Appends `record` to the log and answers its position.

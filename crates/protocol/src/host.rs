@@ -218,6 +218,7 @@ impl<P: Protocol> Host<P> {
         for record in self.effects.records.drain(..) {
             self.staged.push(record.group(), |out| record.encode(out));
         }
+        self.effects.unwritten = self.staged.bytes_len();
         assert_eq!(self.staged.end(), self.effects.reached, "a record lost its position");
     }
 
@@ -289,6 +290,7 @@ impl<P: Protocol> Host<P> {
             self.writing = Some(end);
             let next = self.spare.take().map_or_else(|| Batch::new(end), |old| old.emptied(end));
             actions.push_back(Action::Write(core::mem::replace(&mut self.staged, next)));
+            self.effects.unwritten = 0;
         }
     }
 }

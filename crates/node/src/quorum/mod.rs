@@ -417,6 +417,9 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let Some((id, sender, to, word)) = served::heard(from, content) else { return };
+        if word.brings_data() && self.outruns_disk(id, out) {
+            return; // As if it were lost.
+        }
         let Some(member) = self.quorums.members.get_mut(&id) else { return }; // Not created here yet, or damaged.
         if member.info.replica == to && from == sender {
             if let Some((key, writes)) = word.asks_for().filter(|_| from != to) {

@@ -219,3 +219,22 @@ impl Step<'_> {
         drained.release.is_some()
     }
 }
+
+impl Word {
+    /// Whether it is a message with values that are to be logged here.
+    pub(super) fn brings_data(&self) -> bool {
+        use {abd::Message as Registers, leaderless::Message as Versions};
+        match self {
+            Word::Versions(Input::Message { message, .. }) => {
+                matches!(message, Versions::Store { .. } | Versions::Fetched { .. })
+            }
+            Word::Registers(Input::Message { message, .. }) => {
+                matches!(
+                    message,
+                    Registers::Store { .. } | Registers::StoreIn { .. } | Registers::Chunk { .. }
+                )
+            }
+            Word::Versions(_) | Word::Registers(_) => false,
+        }
+    }
+}

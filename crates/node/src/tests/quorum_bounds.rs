@@ -104,3 +104,42 @@ fn registers_that_are_read_all_the_time_do_not_keep_the_log() {
     let bytes = trio.nodes.iter().map(|(_, log)| log.live_bytes()).max().unwrap();
     assert!(bytes < 2 << 20, "{bytes} bytes of log");
 }
+
+/// How many MiB wait for a disk that hangs while some 10 are written through this node.
+fn behind_a_hanging_disk(contract: &str, through: usize, snapshot_bytes: u64) -> u64 {
+    let mut trio = declared(|n| Config { snapshot_bytes, ..config(n) }, &[format!("a {contract}")]);
+    assert_eq!(trio.run(through, 1, &["SET a:0 v"]), "+OK");
+    let before = trio.nodes[2].0.core().logged;
+    trio.stuck = Some(2);
+    for key in 1..=100 {
+        trio.run(through, 1, &[&format!("SET a:{key} {}", "v".repeat(100_000))]);
+        // With much to write a turn takes one input: the command may not have been looked at.
+        while trio.replies.is_empty() {
+            trio.turn();
+        }
+        let (.., reply) = trio.replies.remove(0);
+        if reply != "+OK" {
+            assert!(through == 2 && reply.starts_with("-CLUSTERDOWN"), "{through}, {key}: {reply}");
+            assert_eq!(trio.run(0, 1, &[&format!("GET a:{key}")]), "$-1");
+            break;
+        }
+    }
+    let logged = trio.nodes[2].0.core().logged - before;
+    trio.unstick();
+    trio.turns(5_000);
+    let keys = |n: usize| trio.nodes[n].0.core().quorums().map(|(_, it)| it.counts().keys).next();
+    assert_eq!(keys(2), keys(0), "anti-entropy brings the rest");
+    assert_eq!(trio.run(2, 1, &["SET a:0 w"]), "+OK");
+    logged >> 20
+}
+
+#[test]
+fn a_replica_whose_disk_hangs_takes_only_so_much() {
+    for contract in [&format!("{QUORUM} R=2 W=2"), "REPLICATION abd N=3"] {
+        for through in [0, 2] {
+            let taken =
+                [2 << 20, 64 << 20].map(|room| behind_a_hanging_disk(contract, through, room));
+            assert_eq!(taken, [2, 9], "{contract} through {through}");
+        }
+    }
+}
