@@ -135,18 +135,21 @@ fn who_was_slow_is_not_waited_for_once_it_is_fast_or_gone() {
 /// As when a write that was given up comes after one owner has closed its gap, and before the other has.
 #[test]
 fn what_no_clock_shows_is_found_amid_writes() {
-    for nth in 0..4 {
+    // At both ends of the tree: in a fixed order, writes on their way would always hide one.
+    for part in [0, 255] {
+        let nth =
+            (0..).find(|nth| crate::hash(&key(u64::MAX - nth)) >> 56 == part).expect("some key");
         let mut far = Far::new(150, Planted::NONE);
         let (dot, key) = (clock::Dot { node: NodeId(9), count: 1 }, key(u64::MAX - nth));
-        far.cores[0].table.clock.insert(dot);
+        far.cores[1].table.clock.insert(dot);
         let (_, version) = super::limits::known(1).standing.pop_first().expect("one");
         let known = crate::Known::write(dot, version, &Default::default());
         let message = Message::Store { ticket: 0, key: key.clone(), known, owed: None };
-        far.step(NodeId(2), Input::Message { from: NodeId(3), message });
-        assert!(!far.cores[1].look(&key).standing.is_empty());
+        far.step(NodeId(1), Input::Message { from: NodeId(3), message });
+        assert!(!far.cores[0].look(&key).standing.is_empty());
         let is_gone = (0..200).any(|_| {
             far.write(100, Some(b"v"));
-            far.cores[1].look(&key).standing.is_empty()
+            far.cores[0].look(&key).standing.is_empty()
         });
         assert!(is_gone, "{nth}");
     }

@@ -1,10 +1,10 @@
-//! Writers give way to a copy of their keys (`handover`), without anybody who could hold them all.
+//! When a write over quorums may begin: not while it would outrun this node's disk, or a copy of its keys (`handover`).
 //!
 //! A piece takes two round trips, behind whatever is being written. So while keys are copied ahead, each node has only
 //! so many bytes of writes to their partition under way that all nodes together write half of the largest piece in that
 //! time. The others wait in line at the node, not on its links and disks.
 //!
-//! Nothing is refused, and nobody waits for more than a part of a request's time ([`PATIENCE`]): those ahead may be
+//! For a copy nobody is refused, or waits for more than a part of a request's time ([`PATIENCE`]): those ahead may be
 //! waiting for replicas that are gone.
 
 use super::slices::STEPS;

@@ -13,7 +13,7 @@
 //! | `epochs` | so do registers, from one epoch to the next |
 //! | `handover` | some keys go to another partition: what the catalog's leader asks |
 //! | `slices` | what each node does for that |
-//! | `gate` | writers give way to it |
+//! | `gate` | writers give way to it, and to the disk |
 //! | `strays` | what requests have to mind afterwards |
 //! | `survey` | how large and how busy a partition is |
 //! | `leave` | replicas of keyspaces that were dropped |

@@ -216,12 +216,24 @@ fn held_for_transfers(planted: Planted) -> usize {
     assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER o TO 1"]), "+OK");
     LETTERS.for_each(|letter| trio.write_to(letter, 4));
     trio.cut = None;
-    let mut most = 0;
+    let (mut most, mut given_up) = (0, Vec::new());
     for letter in LETTERS.cycle().take(1_500) {
         assert_eq!(trio.run(0, 1, &[&format!("SET o:{letter}0 {}", "v".repeat(1_000))]), "+OK");
         trio.turns(30);
         most = most.max(trio.bytes_held(0));
+        // What was given up lets go of its entries at the next try, not after eight.
+        for (_, event) in trio.events.drain(..) {
+            if let crate::Event::Outrun { keyspace, .. } = event {
+                given_up.push((trio.now, keyspace));
+            }
+        }
+        for (_, name) in given_up.iter().filter(|it| (trio.now - it.0) / 100_000_000 == 10) {
+            let group =
+                trio.twelve(0).find(|it| it.info.keyspace.name == *name).expect("one of them");
+            assert!(group.raft.bytes_in_memory() < WINDOW / 4, "{name}, a second later");
+        }
     }
+    assert!(given_up.len() < 12, "they begin again at once: {given_up:?}");
     trio.turns(70_000);
     let applied = |n| trio.twelve(n).map(|it| it.machine.applied()).collect::<Vec<_>>();
     assert_eq!(applied(2), applied(0), "it catches up");
