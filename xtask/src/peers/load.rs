@@ -155,21 +155,26 @@ fn bench(system: &System, test: &str, pipeline: usize, secs: f64) -> Result<Samp
     let before = (busy(&system.pids), seconds("self", CHILDREN));
     let mut command = Command::new("redis-benchmark");
     command.args(["-h", &host, "-p", &port, "-t", test, "-d", "256", "-c", "50", "-r", RANDOM]);
-    command.args(["-n", &requests.to_string(), "-P", &pipeline.to_string(), "--csv"]);
+    command.args(["-n", &requests.to_string(), "-P", &pipeline.to_string()]);
     let told = tell(command.args(system.bench))?;
     let servers = (busy(&system.pids) - before.0) * 1e6 / requests as f64;
     let client = (seconds("self", CHILDREN) - before.1) * 1e6 / requests as f64;
-    // "SET","requests/s","mean","min","p50","p95","p99","max", in milliseconds.
-    let quoted = format!("\"{}\"", test.to_uppercase());
-    let line = told.lines().find(|line| line.starts_with(&quoted));
-    let cells = line.ok_or(format!("redis-benchmark on {}: `{told}`", system.name))?.split(',');
-    let cells = cells.map(|cell| cell.trim_matches('"').parse::<f64>().unwrap_or(f64::NAN));
-    let cells: Vec<f64> = cells.collect();
-    let [_, per_second, _, _, p50, _, p99, ..] = cells[..] else {
-        return Err(format!("redis-benchmark on {}: `{told}`", system.name));
-    };
-    let (p50, p99) = (p50 * 1e3, p99 * 1e3);
-    Ok(Sample { per_second, p50, p99, servers, client, ..Sample::default() })
+    let sample = summary(&told).ok_or(format!("redis-benchmark on {}: `{told}`", system.name))?;
+    Ok(Sample { servers, client, ..sample })
+}
+
+/// Of what redis-benchmark has printed. With threads, which `--cluster` brings, it stops its clock at the next quarter
+/// of a second after the last reply. Its last line of progress has no such error.
+fn summary(told: &str) -> Option<Sample> {
+    let number = |text: &str, n| text.split_whitespace().nth(n)?.trim_end_matches(')').parse().ok();
+    let after = |words| Some(told.rsplit_once(words)?.1);
+    let mut per_second: f64 = number(after("throughput summary:")?, 0)?;
+    if told.contains("multi-thread: yes") {
+        per_second = per_second.max(number(after("rps=")?, 2)?);
+    }
+    // Mean, least, p50, p95, p99, most; in milliseconds.
+    let (p50, p99) = (number(after("max")?, 2)? * 1e3, number(after("max")?, 4)? * 1e3);
+    Some(Sample { per_second, p50, p99, ..Sample::default() })
 }
 
 /// Where in a process' `stat`, after its name, two times begin: its own as a user and in the kernel; its children's.
@@ -188,3 +193,6 @@ fn seconds(process: &str, first: usize) -> f64 {
 fn busy(pids: &[u32]) -> f64 {
     pids.iter().map(|pid| seconds(&pid.to_string(), OWN)).sum()
 }
+
+#[cfg(test)]
+mod tests;
