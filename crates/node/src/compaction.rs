@@ -69,10 +69,27 @@ impl Node {
         self.config.snapshot_bytes.max(self.groups[&id].state_in_memory(self.cache_limit()))
     }
 
+    /// How many bytes of old entries a group keeps for a follower. One that is slow in one group is so in all.
+    fn share_for_followers(&self) -> u64 {
+        TOO_LONG * self.config.snapshot_bytes / self.census.len().max(1) as u64
+    }
+
+    /// Old entries of a group stay in memory. If that is for a follower, only a snapshot lets them go, and by itself
+    /// each group would wait with that for `snapshot-bytes`.
+    pub(crate) fn stop_waiting(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let group = &self.groups[&id];
+        let most = self.share_for_followers().max(TOO_LONG * group.machine.bytes());
+        let held = group.raft.bytes_in_memory().min(group.raft.log_bytes());
+        let applied = held.saturating_sub(group.queue.bytes()) as u64;
+        let is_free = group.raft.is_leading() && !group.line.is_reserved(now.mono);
+        if is_free && applied > most.max(self.room_of_old(id)) {
+            self.snapshot_now(id, out);
+        }
+    }
+
     /// Tells a group's core which entries stay in memory.
     pub(crate) fn hold_log(&mut self, id: GroupId) {
-        // A follower that is slow in one group is so in all.
-        let share = TOO_LONG * self.config.snapshot_bytes / self.census.len().max(1) as u64;
+        let share = self.share_for_followers();
         let [room, with_old, share] = [self.log_room(id), self.room_of_old(id), share]
             .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
         let planted = self.config.planted;

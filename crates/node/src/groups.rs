@@ -47,6 +47,9 @@ impl Node {
         group.raft.step(now, input, effects);
         group.raft.check();
         self.census.look(id, group);
+        if group.staging.is_some() && !group.raft.may_receive() {
+            self.sweep.unstage(group.staging.take());
+        }
         let said = effects.drain();
         for record in said.records {
             if let raft::Record::Entries { entries } = &record {
@@ -105,6 +108,9 @@ impl Node {
                 raft::Output::NeedEntries { to, next } => {
                     self.need_entries(now, id, (to, next), out);
                 }
+                raft::Output::NeedRoom { to, is_last } => {
+                    self.need_room(now, (id, to), is_last, out);
+                }
                 raft::Output::TransferOver { to, transfer } => self.transfer_over(id, to, transfer),
                 raft::Output::Chunk { mark, seq, bytes, last, .. } => {
                     self.stage_chunk(now, id, (mark, seq, bytes, last), out);
@@ -139,11 +145,6 @@ impl Node {
         (group.tick, group.chosen, group.led_since) = (None, false, now.mono);
         group.rounds = Rounds::new(&group.raft);
         group.forwarded.clear();
-        if leading || leader.is_none() {
-            // Its sender's transfer ended with its leadership. Not when a leader is found: its first message
-            // may be a whole snapshot, which is staged by now and installed next.
-            self.sweep.unstage(group.staging.take());
-        }
         if leading {
             self.census.unsettled.insert(id);
             group.elections += 1;

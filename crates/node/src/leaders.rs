@@ -20,6 +20,10 @@
 //! in doubt writes a note to find out. An engine of tables that has been silent for an interval counts as
 //! such a disk. One whose clock is wrong counts as slow (`clocks`); so does one that is about to be stopped, which
 //! hands over all at once ([`Node::resign`]).
+//!
+//! A node that stands still again and again (a quota of processor time, swap) may be quick whenever it looks. It sees
+//! that by its timers, which are late, and adds what a message waits on average for it to run again.
+//! One behind full links sees that the words of all its peers take longer than they did. To be far is not to be slow.
 
 mod chosen;
 
@@ -43,6 +47,8 @@ const TIMES: u32 = 4;
 /// After so many intervals in a row a node is slow, or is no more.
 const SURE: u32 = 3;
 const HEALED: u32 = 10;
+/// So often in a heartbeat a slow node looks whether it runs.
+const WATCH: u32 = 5;
 /// So many others are told in an interval: in a large cluster each has its turn in every second one, or third.
 const TOLD: usize = 8;
 /// In intervals: what was heard of a peer holds so long, and a group that would not go is left alone.
@@ -58,7 +64,7 @@ const UNAPPLIED: usize = 64;
 pub struct Standing {
     /// How many keyspaces' groups it leads.
     pub leads: u64,
-    /// How long it takes until its records are durable.
+    /// How long it takes until its records are durable, or messages wait for it.
     pub delay: Duration,
     /// Whether that is too long, compared with the others; or its clock is wrong (`clocks`).
     pub slow: bool,
@@ -112,6 +118,11 @@ pub(crate) struct Pulse {
     sum: Duration,
     /// How long they took in the last interval in which any did.
     mean: Duration,
+    /// When the next turn is due at the latest.
+    due: Option<Instant>,
+    /// In this interval: when it began, and the sum of the squares of the microseconds by which turns were late.
+    since: Instant,
+    stalls: u128,
 }
 
 impl Pulse {
@@ -126,7 +137,20 @@ impl Pulse {
     fn take(&mut self, now: Instant) -> Duration {
         let (count, sum) = (core::mem::take(&mut self.count), core::mem::take(&mut self.sum));
         self.mean = sum.checked_div(count).unwrap_or(self.mean);
-        self.sent.map_or(self.mean, |sent| self.mean.max(now.since(sent)))
+        self.sent.map_or(self.mean, |sent| self.mean.max(now.since(sent))) + self.take_stalls(now)
+    }
+
+    /// A turn has come.
+    fn turned(&mut self, now: Instant) {
+        self.stalls += self.due.take().map_or(0, |due| now.since(due).as_micros().pow(2));
+    }
+
+    /// The mean residual time: a stall is met in proportion to its length, and half of it is left then.
+    fn take_stalls(&mut self, now: Instant) -> Duration {
+        self.turned(now);
+        let interval = now.since(core::mem::replace(&mut self.since, now)).as_micros();
+        let mean = core::mem::take(&mut self.stalls).checked_div(2 * interval).unwrap_or(0);
+        Duration::from_micros(u64::try_from(mean).expect("less than the interval"))
     }
 }
 
@@ -227,7 +251,13 @@ impl Node {
 
     /// A turn ends: follows what it has persisted, if it has.
     pub(crate) fn feel_pulse(&mut self, now: Now, out: &mut Effects<Node>) {
+        if self.leaders.slow {
+            // Who leads nothing has few timers, and would seem healed.
+            self.timers.no_later(Timer::Rounds, now.mono + self.config.heartbeat / WATCH);
+        }
         let pulse = &mut self.leaders.pulse;
+        pulse.turned(now.mono);
+        pulse.due = self.timers.next().map(|at| at.max(now.mono));
         let written = out.reached() > core::mem::replace(&mut pulse.reached, out.reached());
         let due = pulse.sent.is_none() && now.mono.since(pulse.last) >= self.config.heartbeat;
         if due && written && self.cluster.nodes.len() > 1 {
@@ -277,6 +307,8 @@ impl Node {
     fn measure(&mut self, now: Now, out: &mut Effects<Node>) -> Duration {
         let hangs = Some(self.engine.silence(now)).filter(|it| *it >= self.leaders_interval());
         let delay = self.leaders.pulse.take(now.mono).max(hangs.unwrap_or_default());
+        let queueing = self.leaders.peers.keys().filter_map(|it| self.rates.queueing(*it)).min();
+        let delay = delay.max(queueing.unwrap_or_default());
         self.leaders.judge(delay, self.config.heartbeat);
         let Leaders { slow, doubts, pulse, .. } = &self.leaders;
         let is_stale = *slow && now.mono.since(pulse.last) >= self.leaders_interval() * HEALED;

@@ -39,6 +39,7 @@
 //! | `compare` | whether replicas hold the same; one that does not is rebuilt |
 //! | `witness` | a replica with a vote and a log, and no keys |
 //! | `sweep` | what was flushed, dropped, replaced or evicted is freed some at a time |
+//! | `pacing` | followers that are behind take turns on the link to their node |
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |
@@ -90,6 +91,7 @@ mod moves;
 mod nodes;
 mod notify;
 mod open;
+mod pacing;
 mod peers;
 mod progress;
 mod proposal;

@@ -27,6 +27,8 @@ use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// So many exchanges with each peer are compared with the newest.
 const KEPT: usize = 32;
+/// The shortest round trip is forgotten by this part of the time that passes: routes change.
+const FADE: u32 = 10_000;
 const MILLION: i128 = 1_000_000;
 
 /// This node says something, the peer hears it and answers later on.
@@ -50,6 +52,10 @@ fn excess(long: Duration, short: Duration) -> i64 {
 }
 
 impl Exchange {
+    fn round_trip(self) -> Duration {
+        self.came.since(self.asked).saturating_sub(self.said.since(self.heard))
+    }
+
     /// By how much the peer's clock certainly ran faster than the one here since `first`; below zero: slower.
     pub(crate) fn faster_since(self, first: Exchange) -> i64 {
         let faster = excess(self.said.since(first.heard), self.came.since(first.asked));
@@ -63,6 +69,8 @@ impl Exchange {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rates {
     peers: BTreeMap<NodeId, VecDeque<Exchange>>,
+    /// The exchange with each that has met the shortest queues.
+    quickest: BTreeMap<NodeId, Exchange>,
     /// Whose clock certainly runs faster than the one here, by so many parts of a million, or slower, if below zero;
     /// and more so than leases here allow.
     differ: BTreeMap<NodeId, i64>,
@@ -100,12 +108,30 @@ impl Rates {
         if all.back().is_none_or(|last| last.said < next.said && last.asked <= next.asked) {
             all.push_back(next);
             all.drain(..all.len().saturating_sub(KEPT));
+            let quickest = self.quickest.entry(from).or_insert(next);
+            if next.round_trip() <= quickest.round_trip() + next.came.since(quickest.came) / FADE {
+                *quickest = next;
+            }
         }
+    }
+
+    /// How long the last word to a peer and its answer were under way.
+    pub(crate) fn round_trip(&self, peer: NodeId) -> Option<Duration> {
+        Some(self.peers.get(&peer)?.back()?.round_trip())
+    }
+
+    /// How much longer than at best that answer took on its way here (as in LEDBAT, RFC 6817). Clocks that drift
+    /// apart lengthen no round trip.
+    pub(crate) fn queueing(&self, peer: NodeId) -> Option<Duration> {
+        let (last, best) = (self.peers.get(&peer)?.back()?, self.quickest.get(&peer)?);
+        let inbound = last.came.since(best.came).saturating_sub(last.said.since(best.said));
+        Some(inbound.min(last.round_trip().saturating_sub(best.round_trip())))
     }
 
     /// The peer lives another life, perhaps by another clock.
     pub(crate) fn forget(&mut self, peer: NodeId) {
         self.peers.remove(&peer);
+        self.quickest.remove(&peer);
     }
 
     /// The largest certain difference of a peer's rate, among those between its newest exchange and the earlier ones.

@@ -103,6 +103,7 @@ pub(crate) fn rebuild(
         leaders: Default::default(),
         leisure: Default::default(),
         throttle: Default::default(),
+        pacers: Default::default(),
         sweep: Default::default(),
         timers: Default::default(),
         rng,
@@ -214,7 +215,7 @@ impl Node {
         let part = |it: &Staging| it.loading.index > raft.last_index() && !it.loading.whole();
         let staging = found.staging.filter(part).map(Box::new);
         if let Some(staging) = &staging {
-            raft.has_staged(staging.reached());
+            raft.has_staged(now.mono, staging.reached());
         }
         self.timers.set(Timer::Raft(id), raft.deadline());
         let new = Group::new(found.info, raft, machine, found.kept);
@@ -262,6 +263,7 @@ impl Node {
                 .map_or(16 << 20, |b| b.min(16 << 20)),
             max_append_bytes: self.config.append_bytes(),
             spools: info.table() == TableKind::Disk && !self.config.planted.is(Mutant::NoSpool),
+            paces: true,
             lease: info.keyspace.contract.lease(),
             first: info.group > DEFAULT_GROUP
                 && info.keyspace.members.first().is_some_and(|(id, _)| *id == info.replica),

@@ -74,6 +74,7 @@ pub struct Node {
     pub(crate) clocks: crate::clocks::Clocks,
     pub(crate) rates: crate::rates::Rates,
     pub(crate) throttle: Throttle,
+    pub(crate) pacers: BTreeMap<NodeId, crate::pacing::Pacer>,
     pub(crate) sweep: crate::sweep::Sweep,
     pub(crate) timers: Timers<Timer>,
     pub(crate) rng: Prng,
@@ -141,6 +142,8 @@ pub(crate) enum Timer {
     Leaders,
     /// The next chunk of a snapshot may be sent.
     Transfer,
+    /// A link that groups wait for may have room.
+    Pace,
     /// Nobody reads on in the view of a backup.
     Backup(GroupId),
     /// More of what nobody needs is freed.

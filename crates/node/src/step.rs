@@ -115,7 +115,7 @@ impl Node {
         let member = held.info.keyspace.node_of(sender) == Some(from);
         let is_deaf = from != self.identity.node && self.vouching.is_on_probation(now);
         let expected = member && held.info.replica == to && !is_deaf;
-        let expected = expected && !self.would_swamp(held, &message);
+        let expected = expected && !self.would_swamp(held, &message, out);
         let is_witness = held.info.is_witness();
         if !expected || is_witness && self.has_no_room(group, &mut message, out) {
             return;
@@ -251,6 +251,7 @@ impl Node {
                 Timer::Gossip => self.gossip(now, Input::Deadline, out),
                 Timer::Leaders => self.place_leaders(now, out),
                 Timer::Transfer => self.go_on_sending(now, out),
+                Timer::Pace => self.pace(now, out),
                 Timer::Sweep => {} // When this step ends.
                 Timer::Rebuild(group) => self.rebuild(now, group, out),
                 Timer::Backup(group) => self.drop_view(group, None),

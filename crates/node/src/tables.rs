@@ -28,6 +28,8 @@ const AHEAD: usize = 256;
 const KEYS_AHEAD: usize = 1024;
 /// A log may always be so many bytes ahead of its state, and a witness of the others.
 pub(crate) const LEAST_BACKLOG: u64 = 256 << 10;
+/// So many chunks may come during one sync of a sound disk: what a few leaders have in flight.
+const BURST: u64 = 64;
 /// Every table has this much memory, however many there are.
 const LEAST_CACHE: u64 = 16 << 10;
 
@@ -314,14 +316,27 @@ impl Node {
         whole.saturating_sub(others).max(self.cache_limit()).max(LEAST_BACKLOG)
     }
 
+    /// Whether so much waits for the disk that a replica takes no more. Nobody else would slow down for it: a quorum
+    /// does without the slowest.
+    pub(crate) fn outruns_disk(&self, out: &Effects<Node>) -> bool {
+        let least = (BURST * self.config.chunk_bytes as u64).max(2 * LEAST_BACKLOG);
+        out.unwritten() as u64 > self.config.snapshot_bytes.max(least)
+    }
+
     /// Whether a follower's state is so far behind that this is to be lost, and sent again. Its log would take it at
-    /// once, and memory would hold what is not applied, or what the engine has not taken.
-    pub(crate) fn would_swamp(&self, group: &Group, message: &raft::Message) -> bool {
+    /// once, and memory would hold what is not applied, or what the engine or the disk has not taken.
+    pub(crate) fn would_swamp(
+        &self,
+        group: &Group,
+        message: &raft::Message,
+        out: &Effects<Node>,
+    ) -> bool {
         let id = group.info.group;
         let limit = self.backlog_limit(id);
         match message {
             raft::Message::Append { entries, .. } => {
                 let is_full = group.queue.bytes() as u64 > limit
+                    || self.outruns_disk(out)
                     || group.is_being_rebuilt() && self.has_enough_to_rebuild(id);
                 is_full && !entries.is_empty()
             }
@@ -329,7 +344,8 @@ impl Node {
                 // A node that joins receives many at once, and none has a backlog.
                 let share = limit / self.census.staging.len().max(1) as u64;
                 let limit = share.max(self.cache_limit()).max(LEAST_BACKLOG);
-                group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
+                self.outruns_disk(out)
+                    || group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }
             _ => false,
         }

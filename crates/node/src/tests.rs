@@ -39,6 +39,7 @@ mod levels;
 mod liveness;
 mod many;
 mod moves;
+mod narrow;
 mod nodes;
 mod notify;
 mod outrun;

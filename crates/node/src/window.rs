@@ -98,6 +98,9 @@ impl Node {
             self.window.push(Grain { group, last, bytes: 0 });
         } else if last > held.raft.base().index && !self.config.planted.is(Mutant::NeverAge) {
             self.drive(now, group, Input::Request(raft::Request::Age { upto: last }), out);
+            if last > self.groups[&group].raft.base().index {
+                self.stop_waiting(now, group, out);
+            }
         }
     }
 }

@@ -9,12 +9,22 @@ use stdx::{NodeId, Position};
 pub struct Effects<P: Protocol> {
     pub(crate) reached: Position,
     pub(crate) unwritten: usize,
+    pub(crate) links: Vec<(NodeId, Link)>,
     pub(crate) records: Vec<P::Record>,
     pub(crate) sends: Vec<(Position, NodeId, P::Message)>,
     pub(crate) early_sends: Vec<(NodeId, P::Message)>,
     pub(crate) outputs: Vec<(Position, P::Output)>,
     pub(crate) early_outputs: Vec<P::Output>,
     pub(crate) release: Option<(Position, Position)>,
+}
+
+/// How far the machine has come with the messages to one peer, in bytes. Both only grow, unless the link is a new one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Link {
+    /// Of all messages that it has taken.
+    pub queued: u64,
+    /// Of those that the network has taken from it, in order.
+    pub carried: u64,
 }
 
 /// What a core that holds other cores takes out of their effects, to pass on or to answer. What is not taken is
@@ -40,6 +50,7 @@ impl<P: Protocol> Effects<P> {
         Effects {
             reached,
             unwritten: 0,
+            links: Vec::new(),
             records: Vec::new(),
             sends: Vec::new(),
             early_sends: Vec::new(),
@@ -58,6 +69,11 @@ impl<P: Protocol> Effects<P> {
     /// others can feed faster than its disk writes has to. Always 0 for a core within another.
     pub fn unwritten(&self) -> usize {
         self.unwritten
+    }
+
+    /// The link to a peer as it was before this turn, if the machine tells. Never for a core within another.
+    pub fn link(&self, to: NodeId) -> Option<Link> {
+        self.links.iter().find(|(peer, _)| *peer == to).map(|(_, link)| *link)
     }
 
     /// Appends `record` to the log and answers its position.

@@ -6,7 +6,7 @@
 //! [`Action`]s in order, and reports [`Host::synced`] or [`Host::sync_failed`]. A crash may fall between any
 //! two actions.
 
-use crate::{Digest, Effects, Input, Protocol, Record, Renaming};
+use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming};
 use alloc::collections::VecDeque;
 use alloc::format;
 use core::hash::{Hash, Hasher};
@@ -15,7 +15,7 @@ use wire::{Batch, Wire};
 
 /// At most this many inputs are stepped between two looks at the disk and the network.
 const BATCH_INPUTS: usize = 256;
-/// No more inputs of a batch are stepped once it has this many bytes to write.
+/// No more inputs of a batch are stepped once they have persisted this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 
 /// While so many effects wait for the disk, further messages to peers are lost, as a link might lose them.
@@ -58,6 +58,8 @@ pub struct Host<P: Protocol> {
     core: P,
     effects: Effects<P>,
     inputs: VecDeque<Input<P>>,
+    /// How many have left that queue.
+    stepped: u64,
     capacity: usize,
     /// Stamped effects in order of emission; stamps never decrease.
     held: VecDeque<(Position, Held<P>)>,
@@ -86,6 +88,7 @@ impl<P: Protocol> Host<P> {
             core,
             effects: Effects::new(durable),
             inputs: VecDeque::new(),
+            stepped: 0,
             capacity,
             held: VecDeque::new(),
             staged: Batch::new(durable),
@@ -126,6 +129,17 @@ impl<P: Protocol> Host<P> {
     /// How many more inputs fit.
     pub fn room(&self) -> usize {
         self.capacity.saturating_sub(self.inputs.len())
+    }
+
+    /// The inputs that wait, if all are numbered in the order in which they were queued.
+    pub fn waiting(&self) -> core::ops::Range<u64> {
+        self.stepped..self.stepped + self.inputs.len() as u64
+    }
+
+    /// How far all links have come: for [`Effects::link`], until this is called again.
+    pub fn tell_links(&mut self, links: impl IntoIterator<Item = (NodeId, Link)>) {
+        self.effects.links.clear();
+        self.effects.links.extend(links);
     }
 
     /// When [`Host::turn`] must next be called even without inputs.
@@ -190,10 +204,12 @@ impl<P: Protocol> Host<P> {
         if self.planted.is(Mutant::NowBeforeBatch) {
             now = self.stale_now.replace(now).unwrap_or(now);
         }
+        let enough = self.staged.bytes_len() + BATCH_BYTES;
         for _ in 0..batch {
+            self.stepped += 1;
             let input = self.inputs.pop_front().expect("counted above");
             self.step(now, input);
-            if self.staged.bytes_len() >= BATCH_BYTES {
+            if self.staged.bytes_len() >= enough {
                 break;
             }
         }
@@ -321,6 +337,7 @@ where
             core: self.core.clone(),
             effects: Effects::new(self.effects.reached),
             inputs: self.inputs.clone(),
+            stepped: self.stepped,
             capacity: self.capacity,
             held: self.held.clone(),
             staged: self.staged.clone(),

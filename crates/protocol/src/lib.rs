@@ -24,7 +24,7 @@ pub mod quorum;
 #[cfg(test)]
 mod tests;
 
-pub use effects::Effects;
+pub use effects::{Effects, Link};
 pub use host::{Action, Host};
 pub use stdx::{Digest, Instant, Mutant, NodeId, NodeSet, Now, Planted, Position, Prng};
 pub use wire::Wire;

@@ -204,3 +204,13 @@ fn majorities() {
     assert_eq!(quorum::committed(&mut [5, 9, 7]), 7);
     assert_eq!(quorum::committed(&mut [5, 9, 7, 1]), 5);
 }
+
+#[test]
+fn turns_are_no_shorter_for_what_waits_for_the_disk() {
+    let (mut host, mut actions) = (host(), VecDeque::new());
+    for _ in 0..20_000 {
+        (0..10).for_each(|_| host.request(Ask::Persist(u64::MAX)).ok().unwrap());
+        host.turn(&mut Now::default, &mut actions);
+        assert!(host.waiting().is_empty());
+    }
+}

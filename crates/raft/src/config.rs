@@ -40,6 +40,8 @@ pub struct Config {
     /// The host takes what a follower lacks and the log has no room for ([`crate::Output::Spool`]): no entry stays in
     /// memory for a full replica's sake.
     pub spools: bool,
+    /// The host says when the link to a follower that is behind has room ([`crate::Output::NeedRoom`]).
+    pub paces: bool,
     /// Whether a leader may answer reads by a lease, and the bound on clocks that this rests on.
     pub lease: Option<Drift>,
     /// At most this many reads wait for a leader's confirmation; more are refused.
@@ -85,6 +87,7 @@ impl Config {
             keep_bytes: 16 << 20,
             hold_bytes: usize::MAX,
             spools: false,
+            paces: false,
             lease: None,
             max_reads: 65_536,
             priority: 0,

@@ -14,7 +14,7 @@ impl Raft {
             into.write(&wire::encode(entry));
         }
         self.rest.facts().hash(into);
-        self.staged.hash(into);
+        self.staged.map(|(staged, _)| staged).hash(into);
         self.questions.digest(into);
         match &self.role {
             Role::Follower { leader, incoming } => {
@@ -52,7 +52,8 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
         let progress = &leader.followers[&id];
         (name, progress.matched, progress.round, progress.told, progress.absent).hash(into);
         (progress.priority, progress.catch_up.goal, progress.catch_up.quick).hash(into);
-        progress.fetched.hash(into);
+        (progress.fetched, progress.awaits_answer().then_some(progress.sent_after)).hash(into);
+        progress.loaded.as_ref().map(|it| (it.0, it.1.len())).hash(into);
         match &progress.flow {
             Flow::Probe { next, asked } => (0u8, next, asked.is_some()).hash(into),
             Flow::Replicate { next, inflight, .. } => {

@@ -9,6 +9,9 @@ use crate::{Ignored, Kind, LogId, Message, Output, Raft, Record};
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
 
+/// A candidate waits longer by so many of the longest election timeouts at most.
+const MOST_LAPSES: u32 = 3;
+
 impl Raft {
     /// Whether a leader was heard from within the shortest election timeout. Until then nobody else can be
     /// needed, and who asks for votes was cut off or removed (section 4.2.3); and a leader's lease rests on it
@@ -76,6 +79,10 @@ impl Raft {
         assert!(!self.is_leading(), "a leader does not stand");
         self.heard = None;
         self.arm_election(now);
+        if let Role::Candidate { .. } = self.role {
+            self.lapses = MOST_LAPSES.min(self.lapses + 1);
+        }
+        self.suspend_transfer(now);
         let idles = self.is_a_witness() && self.config.planted.is(Mutant::WitnessNeverStands);
         if !self.may_stand() || idles {
             // A learner, or removed: it forgets a leader that is silent. That one may only be quiet, and would not
@@ -170,6 +177,8 @@ impl Raft {
         self.save_hard(out);
         self.role = Role::Candidate { granted: NodeSet::new() };
         self.arm_election(now);
+        // Votes take two syncs in a row. Where those outlast the timeout, nobody would ever be elected.
+        self.deadline = self.deadline + self.config.election.1 * self.lapses;
         let (term, last) = (self.term, self.log.last());
         for peer in self.electors() {
             out.send(peer, Message::Vote { term, last, transfer });

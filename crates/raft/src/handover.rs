@@ -15,6 +15,8 @@ use stdx::Duration;
 /// In election timeouts: after a handover for priority's sake, no other for so long; and a replica whose host asked it
 /// to step down does not ask for leadership by its priority for so long.
 const REST: u32 = 20;
+/// In the shortest election timeouts: so much longer a leader waits for a target whose answers are only late.
+const GRACE: u32 = 2;
 
 impl Raft {
     pub(crate) fn on_transfer(
@@ -50,8 +52,17 @@ impl Raft {
         let Role::Leader(leader) = &self.role else { return false };
         let open = leader.handover.is_none() && self.commit >= leader.noop && self.is_settled();
         // Who is quiet holds all there is.
-        let level = self.is_quiet() || self.is_caught_up(now, to);
+        let level = self.is_quiet()
+            || self.is_caught_up(now, to)
+            || leader.followers.get(&to).is_some_and(|it| self.keeps_pace(it, now));
         open && self.is_heir(to) && level && !self.is_absent(to)
+    }
+
+    /// Whether a follower answers, holds what is committed, and was sent the rest: if it is late, so are the others.
+    fn keeps_pace(&self, progress: &Progress, now: Instant) -> bool {
+        matches!(progress.flow, Flow::Replicate { next, .. } if next > self.log.last().index)
+            && progress.matched >= self.commit
+            && now.since(progress.heard) < self.config.election.1
     }
 
     pub(crate) fn on_step_down(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {
@@ -106,13 +117,14 @@ impl Raft {
             self.active(now); // It may have asked its followers to be quiet just before.
         }
         self.feed_all(now, out);
-        self.hand_over(out);
+        self.hand_over(now, out);
     }
 
     /// Tells the target to stand, once it holds all that this leader has.
-    pub(crate) fn hand_over(&mut self, out: &mut Effects<Raft>) {
+    pub(crate) fn hand_over(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let (term, last) = (self.term, self.log.last().index);
         let hasty = self.config.planted.is(Mutant::TransferWithoutLog);
+        let until = now + self.config.election.0;
         let Ok(leader) = self.leader_mut() else { return };
         let Some(handover) = &mut leader.handover else { return };
         let matched = leader.followers.get(&handover.to).map_or(0, |progress| progress.matched);
@@ -121,7 +133,7 @@ impl Raft {
         }
         assert!(matched <= last, "a follower is ahead of its leader");
         let to = handover.to;
-        handover.told = true;
+        (handover.told, handover.until) = (true, until);
         // The voters will elect another though they hear this one. For the whole term, also if the transfer is
         // given up, since TimeoutNow and the Vote may arrive late.
         self.give_up_lease();
@@ -146,12 +158,13 @@ impl Raft {
     /// At the leader's deadline: a target that has not been elected by now is given up. Who should not lead leaves
     /// anyway; others go on.
     pub(crate) fn give_up_handover(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        let Ok(leader) = self.leader_mut() else { return };
-        let Some(Handover { until, leaves, .. }) = leader.handover else { return };
-        if now < until {
+        let Some(leader) = self.leads() else { return };
+        let Some(Handover { to, until, told, leaves }) = leader.handover else { return };
+        let is_near = !told && leader.followers.get(&to).is_some_and(|it| self.keeps_pace(it, now));
+        if now < until || is_near && now < until + self.config.election.0 * GRACE {
             return;
         }
-        leader.handover = None;
+        self.leader_mut().expect("just seen").handover = None;
         if leaves {
             self.step_down(now, out);
         }

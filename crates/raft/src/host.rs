@@ -64,6 +64,11 @@ pub enum Request {
         /// At least one, and no more than one message should carry.
         entries: Vec<Entry>,
     },
+    /// The answer to [`Output::NeedRoom`]: one message may go, of [`crate::Raft::room_needed`] bytes.
+    Room {
+        /// As asked.
+        to: NodeId,
+    },
     /// Entries have grown old: they have the second hold of [`crate::Raft::set_hold`], and wait for no follower that is
     /// silent. A quiet group stays so.
     Age {
@@ -203,6 +208,13 @@ pub enum Output {
         to: NodeId,
         /// The first of them.
         next: u64,
+    },
+    /// The leader has a message for a follower that is behind, and waits for [`Request::Room`]. Said again until then.
+    NeedRoom {
+        /// The follower.
+        to: NodeId,
+        /// Whether it lacks nothing else.
+        is_last: bool,
     },
     /// The follower received a chunk, in order; chunk 0 starts over whatever was staged before. After the last
     /// one the host answers [`Request::Installed`].

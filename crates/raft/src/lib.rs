@@ -14,6 +14,7 @@
 //! | 3.4, 3.6.1, 4.2.3, 9.6 | elections, pre-vote, disruptive servers | `election` |
 //! | 3.5, 10.2 | replication, the leader: probing, pipelining, batching, parallel write | `replicate` |
 //! | 3.5 | replication, the follower: the consistency check | `follow` |
+//! | | what a follower is sent next: room on its link, and loss | `flow` |
 //! | | followers that no commit waits for get entries in batches | `thrift` |
 //! | 3.6.2 | the commit rule | `commit` |
 //! | 6.2, 6.4 | check-quorum, reads without the log | `read` |
@@ -53,6 +54,7 @@ mod configuration;
 mod digest;
 mod election;
 mod entry;
+mod flow;
 mod follow;
 mod follower_read;
 mod handover;

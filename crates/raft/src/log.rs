@@ -137,14 +137,18 @@ impl Log {
 
     /// The entries from `from` on: at least one if there is one, no more than `max_bytes` otherwise.
     pub(crate) fn from(&self, from: u64, max_bytes: usize) -> Vec<Entry> {
-        let Some(at) = self.at(from) else { return Vec::new() };
+        self.batch(from, max_bytes).cloned().collect()
+    }
+
+    /// The same, where they are.
+    pub(crate) fn batch(&self, from: u64, max_bytes: usize) -> impl Iterator<Item = &Entry> {
         let mut bytes = 0;
-        let fits = |entry: &&Entry| {
+        let fits = move |entry: &&Entry| {
             let first = bytes == 0;
             bytes += entry.bytes();
             first || bytes <= max_bytes
         };
-        self.entries.range(at..).take_while(fits).cloned().collect()
+        self.entries.range(self.at(from).unwrap_or(self.entries.len())..).take_while(fits)
     }
 
     /// The entries after `after` up to and including `upto`, all of which must be here.

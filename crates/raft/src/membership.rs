@@ -242,11 +242,13 @@ impl Progress {
             flow: Flow::Probe { next: last + 1, asked: None },
             heard: now,
             round: 0,
+            sent_after: 0,
             told: 0,
             priority: 0,
             absent: false,
             catch_up: CatchUp { goal: last, since: now, quick: false },
             fetched: None,
+            loaded: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Linearizable reads without the log (ReadIndex, section 6.4), and the heartbeats they ride on.
 
-use crate::state::{Flow, Reader, Role};
+use crate::state::{Reader, Role};
 use crate::step::Handled;
 use crate::{Ignored, Message, Output, Raft};
 use alloc::vec::Vec;
@@ -187,25 +187,13 @@ impl Raft {
         if round > self.leader_mut()?.reads.round {
             return Err(Ignored::Malformed);
         }
-        let (patience, heartbeat) = (self.config.election.0, self.config.heartbeat);
+        let patience = self.config.election.0;
         let progress = self.heard_from(from, now)?;
         progress.round = progress.round.max(round);
         progress.priority = priority;
         progress.end_round(progress.matched, last, now, patience);
-        // The follower is alive; what it has not answered for long was lost.
-        match &mut progress.flow {
-            Flow::Probe { asked, .. } if asked.is_some_and(|at| now.since(at) >= heartbeat) => {
-                *asked = None;
-            }
-            Flow::Replicate { inflight, moved, .. }
-                if !inflight.is_empty() && now.since(*moved) >= patience =>
-            {
-                progress.flow = Flow::Probe { next: progress.matched + 1, asked: None };
-            }
-            Flow::Probe { .. } | Flow::Replicate { .. } | Flow::Snapshot(_) => {}
-        }
+        self.notice_loss(from, now, out);
         self.feed(from, now, out);
-        self.resend_chunk(from, now, out);
         self.confirm_reads(now, out);
         self.ask_round(now, out);
         Ok(())

@@ -1,6 +1,6 @@
 //! Log replication, the leader's side: sections 3.5, 10.2 (batching, pipelining, parallel write).
 
-use crate::state::{Flow, Handover, Leader, Progress, Role};
+use crate::state::{Flow, Handover, LONG_AGO, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Entry, Ignored, Inflight, Kind, LogId, Message, Output, Raft, Record};
 use alloc::collections::VecDeque;
@@ -101,24 +101,6 @@ impl Raft {
         Ok(())
     }
 
-    /// Sends `peer` whatever its flow allows, unless it is spared.
-    pub(crate) fn feed(&mut self, peer: NodeId, now: Instant, out: &mut Effects<Raft>) {
-        let (last, limit) = (self.log.last().index, self.config.max_inflight);
-        while let Some(leader) = self.leads()
-            && !leader.thrift.spared.contains(peer)
-            && let Some(next) = leader.followers[&peer].takes(last, limit)
-        {
-            match self.log.term_at(next - 1) {
-                Some(term) => {
-                    let entries = self.log.from(next, self.config.max_append_bytes);
-                    self.send_entries(now, peer, (LogId { term, index: next - 1 }, entries), out);
-                }
-                None if next > self.reach(peer) => return self.fetch(peer, next, out),
-                None => return self.start_transfer(peer, now, out),
-            }
-        }
-    }
-
     /// One AppendEntries, which the flow of `peer` allows.
     pub(crate) fn send_entries(
         &mut self,
@@ -131,6 +113,7 @@ impl Raft {
         let leader = self.leader_mut().expect("it feeds");
         let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
         progress.sent(prev.index + 1, &entries, now);
+        (progress.sent_after, progress.loaded) = (leader.reads.round, None);
         progress.told = commit.min(prev.index + entries.len() as u64);
         // Early: a leader that crashes and forgets these entries contradicts nobody; followers count
         // by their own disks, and its term was durable before it was elected.
@@ -165,7 +148,7 @@ impl Raft {
         if self.heard_from(from, now).is_ok() {
             self.feed(from, now, out);
             self.tell_commit_soon(from, now, out);
-            self.hand_over(out);
+            self.hand_over(now, out);
             self.pass_on(now, out);
         }
         Ok(())
@@ -199,10 +182,12 @@ impl Raft {
 
     pub(crate) fn on_unreachable(&mut self, peer: NodeId) -> Handled {
         let progress = self.leader_mut()?.followers.get_mut(&peer).ok_or(Ignored::NotAMember)?;
-        if let Flow::Replicate { .. } = progress.flow {
-            // As if asked long ago: the next heartbeat it answers lets the probe go.
-            progress.flow = Flow::Probe { next: progress.matched + 1, asked: Some(Instant(0)) };
-        }
+        let next = match progress.flow {
+            Flow::Replicate { .. } => progress.matched + 1,
+            Flow::Probe { next, .. } => next,
+            Flow::Snapshot(_) => return Ok(()),
+        };
+        progress.flow = Flow::Probe { next, asked: Some(LONG_AGO) };
         Ok(())
     }
 }

@@ -5,7 +5,7 @@
 //! leader's term, so that chunks of an earlier attempt are known by name.
 
 use crate::log::{Log, Room};
-use crate::state::{Flow, Incoming, Progress, Role, Transfer};
+use crate::state::{Flow, Incoming, LONG_AGO, Progress, Role, Transfer};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Mark, Message, Output, Raft, Record};
 use alloc::vec::Vec;
@@ -17,6 +17,8 @@ type Place = (u64, u64);
 
 /// A transfer that does not move starts over after so many tries.
 const TRIES: u32 = 8;
+/// It is over when the other side was silent for so many of the longest election timeouts.
+const SILENCE: u32 = 10;
 
 impl Raft {
     /// How many bytes of entries stay in memory from now on. A host whose snapshot weighs little need not keep many.
@@ -54,25 +56,45 @@ impl Raft {
 
     /// The host has the chunk for `to` and holds it back on purpose: that is no reason to start over.
     pub fn excuse_transfer(&mut self, to: NodeId) {
-        self.set_tries(to, 0);
-    }
-
-    /// The host has dropped its view for `to`: the next try starts over, and lets go of the entries since.
-    pub fn abandon_transfer(&mut self, to: NodeId) {
-        self.set_tries(to, TRIES);
-    }
-
-    fn set_tries(&mut self, to: NodeId, tries: u32) {
-        let progress = self.leader_mut().ok().and_then(|leader| leader.followers.get_mut(&to));
-        if let Some(Flow::Snapshot(transfer)) = progress.map(|it| &mut it.flow) {
-            transfer.tries = tries;
+        if let Some(Progress { flow: Flow::Snapshot(transfer), .. }) = self.progress_mut(to) {
+            transfer.tries = 0;
         }
     }
 
+    /// The host has dropped its view for `to`: the entries since are let go, and a later heartbeat starts over.
+    pub fn abandon_transfer(&mut self, to: NodeId) {
+        if let Some(Progress { flow: flow @ Flow::Snapshot(_), matched, .. }) =
+            self.progress_mut(to)
+        {
+            *flow = Flow::Probe { next: *matched + 1, asked: Some(LONG_AGO) };
+        }
+    }
+
+    pub(crate) fn progress_mut(&mut self, to: NodeId) -> Option<&mut Progress> {
+        Some(self.leader_mut().ok()?.followers.get_mut(&to)?)
+    }
+
     /// This replica was started again, and its host still has the first `next` chunks of a snapshot up to `index`.
-    pub fn has_staged(&mut self, (index, next): (u64, u64)) {
+    pub fn has_staged(&mut self, now: Instant, (index, next): (u64, u64)) {
         assert!(index > self.log.last().index, "a snapshot that brings nothing");
-        self.staged = Some((index, next));
+        self.staged = Some(((index, next), now));
+    }
+
+    /// Whether the rest of a snapshot may still come. If not, the host drops what it has staged.
+    pub fn may_receive(&self) -> bool {
+        self.staged.is_some() || matches!(self.role, Role::Follower { leader: Some(_), .. })
+    }
+
+    /// The leader is missed. Its heartbeats may only be behind chunks on the link, so what has come of a snapshot is
+    /// kept for as long as it keeps its view.
+    pub(crate) fn suspend_transfer(&mut self, now: Instant) {
+        let Role::Follower { leader: Some(_), incoming } = &self.role else {
+            self.staged.take_if(|(_, since)| now.since(*since) > self.config.election.1 * SILENCE);
+            return;
+        };
+        let reached = incoming.as_ref().map(|it| (it.mark.index, it.next));
+        assert!(reached.is_none_or(|(_, next)| next > 0), "a transfer without a chunk");
+        self.staged = reached.or(self.staged.map(|(reached, _)| reached)).map(|it| (it, now));
     }
 
     /// What the log may keep in memory: followers that take entries, or will after their snapshot, must find them
@@ -81,7 +103,11 @@ impl Raft {
         let needed = |progress: &Progress| match &progress.flow {
             Flow::Replicate { .. } => Some(progress.matched),
             Flow::Snapshot(transfer) => transfer.mark.as_ref().map(|mark| mark.index),
-            Flow::Probe { .. } => None,
+            Flow::Probe { asked: Some(LONG_AGO), .. } => None,
+            // One lost message must not cost a snapshot.
+            Flow::Probe { .. } => {
+                Some(progress.matched).filter(|it| *it >= self.base().index.max(1))
+            }
         };
         let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
         let waiting = followers.filter(|(id, _)| !self.spools_for(**id));
@@ -146,8 +172,9 @@ impl Raft {
         }
         leader.transfers += 1;
         let id = leader.transfers;
-        let transfer = Transfer { id, mark: None, seq: 0, chunk: None, sent: now, tries: 0 };
-        progress.flow = Flow::Snapshot(transfer);
+        let transfer =
+            Transfer { id, mark: None, seq: 0, chunk: None, is_due: false, sent: now, tries: 0 };
+        (progress.flow, progress.loaded) = (Flow::Snapshot(transfer), None);
         // Early: it asks the host for committed state.
         out.output_early(Output::NeedChunk { to: peer, transfer: id, seq: 0 });
     }
@@ -161,7 +188,7 @@ impl Raft {
         (bytes, last): (Bytes, bool),
         out: &mut Effects<Raft>,
     ) -> Handled {
-        let (base, commit, term) = (self.log.base().index, self.commit, self.term);
+        let (base, commit) = (self.log.base().index, self.commit);
         if mark.index <= commit && !self.lets_skip(to, &mark) {
             return Err(Ignored::UselessMark); // The host is asked again, and may have a later one then.
         }
@@ -177,44 +204,55 @@ impl Raft {
             self.start_transfer(to, now, out);
             return Err(Ignored::UselessMark);
         }
-        transfer.mark = Some(mark.clone());
-        transfer.chunk = Some((bytes.clone(), last));
-        (transfer.sent, transfer.tries) = (now, 0);
-        // Early: committed state, whatever this replica forgets.
-        out.send_early(to, Message::Chunk { term, transfer: id, mark, seq, bytes, last });
+        (transfer.mark, transfer.chunk) = (Some(mark), Some((bytes, last)));
+        (transfer.is_due, transfer.tries) = (true, 0);
+        self.feed(to, now, out);
         Ok(())
     }
 
-    /// Once more, if the follower is alive and nothing has moved for long: a chunk or its answer was lost, the
-    /// host was busy with another snapshot, or the follower's host could not stage it. After some tries the
-    /// transfer starts over.
-    pub(crate) fn resend_chunk(&mut self, to: NodeId, now: Instant, out: &mut Effects<Raft>) {
-        let (term, patience) = (self.term, self.config.election.0);
-        let Ok(leader) = self.leader_mut() else { return };
-        let progress = leader.followers.get_mut(&to).expect("a follower for each peer");
+    /// The chunk that is due leaves.
+    pub(crate) fn send_chunk(&mut self, now: Instant, to: NodeId, out: &mut Effects<Raft>) {
+        let (term, round) = (self.term, self.leads().expect("it feeds").reads.round);
+        let progress = self.progress_mut(to).expect("a follower for each peer");
+        let Flow::Snapshot(transfer) = &mut progress.flow else { panic!("a chunk of no snapshot") };
+        assert!(transfer.is_due, "a chunk is sent again, and was not lost");
+        (transfer.is_due, transfer.sent, progress.sent_after) = (false, now, round);
+        let Transfer { id, mark, seq, chunk, .. } = transfer.clone();
+        let (mark, (bytes, last)) = mark.zip(chunk).expect("it is due");
+        // Early: committed state, whatever this replica forgets.
+        out.send_early(to, Message::Chunk { term, transfer: id, mark, seq, bytes, last });
+    }
+
+    /// Once more, if nothing has moved for long: a chunk or its answer was lost, the host was busy with another
+    /// snapshot, or the follower's host could not stage it. After some tries the transfer starts over.
+    pub(crate) fn retry_transfer(&mut self, to: NodeId, now: Instant, out: &mut Effects<Raft>) {
+        let patience = self.config.election.0;
+        let progress = self.progress_mut(to).expect("a follower for each peer");
         let Flow::Snapshot(transfer) = &mut progress.flow else { return };
-        if now.since(transfer.sent) < patience {
+        if transfer.is_due || now.since(transfer.sent) < patience {
             return;
         }
         transfer.sent = now;
         transfer.tries += 1;
-        let (id, seq) = (transfer.id, transfer.seq);
-        match (&transfer.mark, &transfer.chunk) {
+        assert!(transfer.tries <= TRIES + 1, "a transfer has outlived its tries");
+        match transfer.chunk {
             _ if transfer.tries > TRIES => self.start_transfer(to, now, out),
-            (Some(mark), Some((bytes, last))) => {
-                let (mark, bytes, last) = (mark.clone(), bytes.clone(), *last);
-                // Early: committed state, whatever this replica forgets.
-                out.send_early(to, Message::Chunk { term, transfer: id, mark, seq, bytes, last });
-            }
+            Some(_) => transfer.is_due = true,
             // The host lets it wait, or has dropped its view: then the tries end it. Early: it asks the host for
             // committed state.
-            _ => out.output_early(Output::NeedChunk { to, transfer: id, seq }),
+            None => {
+                out.output_early(Output::NeedChunk {
+                    to,
+                    transfer: transfer.id,
+                    seq: transfer.seq,
+                });
+            }
         }
     }
 
     /// A follower that has died in mid-transfer must not keep the host's view frozen.
     pub(crate) fn drop_dead_transfers(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        let silence = self.config.election.1 * 10;
+        let silence = self.config.election.1 * SILENCE;
         let Ok(leader) = self.leader_mut() else { return };
         for (to, progress) in &mut leader.followers {
             if let Flow::Snapshot(transfer) = &progress.flow
@@ -252,7 +290,7 @@ impl Raft {
         }
         (transfer.sent, transfer.tries) = (now, 0);
         transfer.seq = next;
-        transfer.chunk = None;
+        (transfer.chunk, transfer.is_due) = (None, false);
         // Early: it asks the host for committed state.
         out.output_early(Output::NeedChunk { to: from, transfer: id, seq: next });
         Ok(())
@@ -285,11 +323,10 @@ impl Raft {
         }
         let known = incoming.as_ref().is_some_and(|known| known.transfer == transfer);
         if !known {
-            // What was staged up to this index before this replica was started again is of this very transfer, or the
-            // checksum over all chunks will say that it is not. If one that was acknowledged is missing, all comes
-            // again.
-            let staged = self.staged.take().filter(|(index, _)| seq > 0 && *index == mark.index);
-            let next = if seq == 0 { Some(0) } else { staged.map(|(_, next)| next) };
+            // What was staged up to this index is of this very transfer, or the checksum over all chunks will say that
+            // it is not. If one that was acknowledged is missing, all comes again.
+            let staged = self.staged.take().filter(|((index, _), _)| *index == mark.index);
+            let next = if seq == 0 { Some(0) } else { staged.map(|((_, next), _)| next) };
             *incoming = next.map(|next| Incoming { transfer, mark: mark.clone(), next });
         }
         let next = match incoming {

@@ -64,9 +64,8 @@ impl Raft {
         assert!(self.reach(peer) < next && next <= self.log.base().index, "{next} is not spooled");
         let leader = self.leader_mut().expect("it feeds");
         let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
-        if progress.fetched.replace(next) != Some(next) {
-            out.output_early(Output::NeedEntries { to: peer, next }); // Early: they are committed.
-        }
+        assert_ne!(progress.fetched.replace(next), Some(next), "asked for twice");
+        out.output_early(Output::NeedEntries { to: peer, next }); // Early: they are committed.
     }
 
     pub(crate) fn on_entries_loaded(
@@ -85,7 +84,7 @@ impl Raft {
         let next = prev.index + 1;
         progress.fetched.take_if(|asked| *asked == next).ok_or(Ignored::StaleReply)?;
         if progress.takes(last, limit) == Some(next) {
-            self.send_entries(now, to, (prev, entries), out);
+            progress.loaded = Some((prev, entries).into());
         }
         self.feed(to, now, out);
         Ok(())

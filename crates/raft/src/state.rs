@@ -26,8 +26,11 @@ pub struct Raft {
     /// Everything up to here is committed and was handed to the host (or is in its snapshot).
     pub(crate) commit: u64,
     pub(crate) role: Role,
-    /// What was staged of a snapshot before this replica was started again: up to which index, and how many chunks.
-    pub(crate) staged: Option<(u64, u64)>,
+    /// How often it has stood in vain since it last knew a leader.
+    pub(crate) lapses: u32,
+    /// What was staged of a snapshot before this replica was started again or missed its leader: up to which index,
+    /// and how many chunks. And since when.
+    pub(crate) staged: Option<((u64, u64), Instant)>,
     /// Entries after this one stay in memory, whatever they weigh: see [`Raft::pin`].
     pub(crate) pinned: u64,
     /// Up to which index entries are old, and their hold: see [`crate::Request::Age`].
@@ -134,6 +137,8 @@ pub(crate) struct Progress {
     pub(crate) heard: Instant,
     /// The latest heartbeat round it answered.
     pub(crate) round: u64,
+    /// The latest that had begun when it was last sent entries or a chunk.
+    pub(crate) sent_after: u64,
     /// The commit index it was last told.
     pub(crate) told: u64,
     /// How much it is wanted as a leader, by its last answer.
@@ -143,7 +148,12 @@ pub(crate) struct Progress {
     pub(crate) catch_up: CatchUp,
     /// The entry from which on the spool was asked for it, and has not answered.
     pub(crate) fetched: Option<u64>,
+    /// The answer, until its link has room.
+    pub(crate) loaded: Option<Box<(LogId, Vec<crate::Entry>)>>,
 }
+
+/// As if a probe had left then: no entries wait for that follower, and a heartbeat that it answers lets the next go.
+pub(crate) const LONG_AGO: Instant = Instant(0);
 
 /// How entries go to a follower.
 #[derive(Clone, Debug)]
@@ -151,7 +161,7 @@ pub(crate) enum Flow {
     /// The logs are not known to agree at `next - 1`: one AppendEntries at a time. Left by an acknowledgement.
     Probe { next: u64, asked: Option<Instant> },
     /// They agree: `next` advances as messages leave, within the limits on what is in flight. Left when one is
-    /// refused, or when nothing moves for an election timeout.
+    /// refused, or lost (`flow`).
     Replicate { next: u64, inflight: VecDeque<(u64, usize)>, moved: Instant },
     /// The follower needs entries that are gone. Left when it acknowledges the snapshot, or more.
     Snapshot(Transfer),
@@ -166,6 +176,8 @@ pub(crate) struct Transfer {
     pub(crate) seq: u64,
     /// The chunk in flight, or none while the host is asked for it; and whether it is the last.
     pub(crate) chunk: Option<(Bytes, bool)>,
+    /// Whether that chunk has yet to leave, for the first time or once more.
+    pub(crate) is_due: bool,
     /// When something of this transfer last moved.
     pub(crate) sent: Instant,
     /// How often that was waited for in vain.
@@ -203,6 +215,7 @@ impl Raft {
             log,
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
+            lapses: 0,
             pinned: u64::MAX,
             old: crate::log::Old::NONE,
             deadline: now,
@@ -354,9 +367,12 @@ impl Raft {
         self.trim(out);
         let (term, leader, leading) = (self.term, self.leader(), self.is_leading());
         if self.told != (term, leader, leading) {
-            self.told = (term, leader, leading);
+            let (before, ..) = core::mem::replace(&mut self.told, (term, leader, leading));
             self.refuse_questions(out);
-            if leading || leader.is_none() {
+            if leader.is_some() {
+                self.lapses = 0;
+            }
+            if leading || leader.is_none() && term > before {
                 self.staged = None; // Its host drops it as well.
             }
             // Early: a hint that promises nothing.
@@ -429,6 +445,7 @@ impl Raft {
             assert!(matched <= last.index, "{id} matches {matched} > {}", last.index);
             assert!(progress.told <= self.commit, "{id} was told what is not committed");
             assert!(progress.round <= leader.reads.round, "{id} answered a round that is none");
+            assert!(progress.sent_after <= leader.reads.round, "{id}: sent in the future");
             match &progress.flow {
                 Flow::Probe { next, .. } | Flow::Replicate { next, .. } => {
                     assert!(*next > matched, "{id}: next {next} <= matched {matched}");
@@ -436,6 +453,7 @@ impl Raft {
                 }
                 Flow::Snapshot(t) => {
                     assert!(t.mark.is_some() || t.chunk.is_none(), "{id}: a chunk of nothing");
+                    assert!(t.chunk.is_some() || !t.is_due, "{id}: no chunk, and it is due");
                 }
             }
         }

@@ -66,6 +66,7 @@ impl Raft {
             Request::Entries { to, prev, entries } => {
                 self.on_entries_loaded(now, to, (prev, entries), out)
             }
+            Request::Room { to } => self.on_room(now, to, out),
             Request::Age { upto } => self.on_age(now, upto),
             Request::Unspool { upto } => self.on_unspool(upto),
             Request::Installed { mark } => self.on_installed(mark, out),

@@ -5,6 +5,7 @@ use crate::outbound::Outbound;
 use crate::peer;
 use crate::tls::Tls;
 use node::Neighbours;
+use protocol::{Host, Protocol};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -103,6 +104,11 @@ impl Links {
     /// The link to a node, if that is one of the others.
     pub(crate) fn to(&self, node: NodeId) -> Option<Rc<Outbound>> {
         self.all.borrow().get(&node).map(|link| Rc::clone(&link.to))
+    }
+
+    /// Lets the core know how far each has come.
+    pub(crate) fn tell<P: Protocol>(&self, host: &mut Host<P>) {
+        host.tell_links(self.all.borrow().iter().map(|(node, link)| (*node, link.to.progress())));
     }
 
     /// All of them.

@@ -31,6 +31,8 @@ pub(crate) struct Outbound {
     broken: Cell<bool>,
     dropped: Cell<u64>,
     sent: Cell<u64>,
+    /// How much of that went to earlier sockets.
+    earlier: Cell<u64>,
 }
 
 impl Outbound {
@@ -45,6 +47,7 @@ impl Outbound {
             broken: Cell::new(false),
             dropped: Cell::new(0),
             sent: Cell::new(0),
+            earlier: Cell::new(0),
         }
     }
 
@@ -58,6 +61,7 @@ impl Outbound {
     /// The link is gone, and with it what waited: a frame half-sent cannot be continued on another link.
     pub(crate) fn disconnected(&self) {
         *self.socket.borrow_mut() = None;
+        self.earlier.set(self.sent.get());
         self.outbox.borrow_mut().clear();
     }
 
@@ -100,6 +104,12 @@ impl Outbound {
     /// How many bytes wait.
     pub(crate) fn waiting(&self) -> usize {
         self.outbox.borrow().len()
+    }
+
+    /// How far this socket has come.
+    pub(crate) fn progress(&self) -> protocol::Link {
+        let queued = self.sent.get() - self.earlier.get();
+        protocol::Link { queued, carried: queued - self.waiting() as u64 }
     }
 
     pub(crate) fn dropped(&self) -> u64 {

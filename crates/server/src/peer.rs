@@ -22,6 +22,8 @@ use wire::{Wire, WireError};
 const GREETING_TIMEOUT: Duration = Duration::from_secs(3);
 /// A peer whose kernel acknowledges nothing for so long is gone: the link is dialed anew.
 const UNACKNOWLEDGED: Duration = Duration::from_secs(3);
+/// So many bytes wait in the kernel, where the core cannot see them. It would take megabytes.
+const UNSENT: u32 = 512 << 10;
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A greeting is short; a stranger may not make this node hold more.
@@ -31,6 +33,8 @@ const MAX_GREETERS: usize = 64;
 /// Room in a frame beside the largest value: a batch of entries, or a chunk of a snapshot, around it.
 const FRAME_ROOM: usize = 64 << 20;
 const READ_BYTES: usize = 128 << 10;
+/// So much of a link is read ahead of the node, and one message: to read is quicker than to step.
+const AHEAD: usize = 2 << 20;
 
 /// Why a link ended.
 #[derive(Debug)]
@@ -165,6 +169,7 @@ fn tune(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = socket2::SockRef::from(stream);
     socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
+    socket.set_tcp_notsent_lowat(UNSENT)?;
     socket.set_keepalive(true)
 }
 
@@ -316,13 +321,14 @@ async fn greeted(
     }
 }
 
-/// Messages to the shard, until the link ends. A full host is waited for: the peer's kernel then holds back.
+/// Messages to the shard, until the link ends. A slow host is waited for: the peer's kernel then holds back.
 async fn receive<P: Served>(
     mut reading: Reading,
     mut frames: FrameReader,
     from: NodeId,
     shard: &Shard<P>,
 ) -> LinkError {
+    let mut ahead = 0;
     loop {
         loop {
             match frames.next() {
@@ -335,9 +341,16 @@ async fn receive<P: Served>(
                 Err(e) => return LinkError::Frame(e),
             }
         }
+        if ahead >= AHEAD {
+            shard.catch_up().await;
+            ahead = 0;
+        }
         match reading.read(frames.room(READ_BYTES)).await {
             Ok(0) => return LinkError::Closed,
-            Ok(n) => frames.filled(n),
+            Ok(n) => {
+                frames.filled(n);
+                ahead += n;
+            }
             Err(e) => return LinkError::Io(e),
         }
     }

@@ -160,6 +160,14 @@ impl<P: Served> Shard<P> {
         }
     }
 
+    /// Until all that is queued now was stepped.
+    pub(crate) async fn catch_up(&self) {
+        let end = self.host.borrow().waiting().end;
+        while self.host.borrow().waiting().start < end && !self.host.borrow().stopped() {
+            self.turned.notified().await;
+        }
+    }
+
     pub(crate) fn status(&self) -> Status {
         self.host.borrow().core().status(clock::now())
     }
@@ -296,6 +304,7 @@ impl<P: Served> Turns<P> {
         let mut host = self.shard.host.borrow_mut();
         let due = host.deadline().is_some_and(|at| at <= clock::mono());
         if due || host.ready() {
+            self.shard.links.tell(&mut host);
             host.turn(&mut || clock::within(self.clock_error), &mut self.actions);
         }
         drop(host);

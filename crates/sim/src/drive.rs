@@ -80,6 +80,7 @@ impl<B: Boot> World<B> {
         if up.host.ready() || due {
             self.counters.turns += 1;
             node.changes += 1;
+            up.host.tell_links(self.net.progress(index));
             up.host.turn(&mut || clock.now(now), &mut up.actions);
             self.mark(1, index as u64);
             if due {
@@ -239,6 +240,7 @@ impl<B: Boot> World<B> {
         }
         let mut bytes = self.spare.pop().unwrap_or_default();
         encode(&mut bytes);
+        self.net.link(from, to).bytes.queued += bytes.len() as u64;
         let lives = (self.nodes[from].life, self.nodes[to].life);
         let packet = Packet { from, claimed, to, lives, number, id, bytes };
         let at = match fate {

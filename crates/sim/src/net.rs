@@ -5,7 +5,10 @@ use crate::NetConfig;
 use crate::config::MILLION;
 use crate::world::Packet;
 use std::collections::BTreeMap;
-use stdx::{Instant, Prng};
+use stdx::{Instant, NodeId, Prng};
+
+/// A node is told of so many of its links: among thousands that gossip, it would cost more than their turns.
+const TOLD: usize = 8;
 
 #[derive(Debug)]
 pub(crate) struct Link {
@@ -14,6 +17,8 @@ pub(crate) struct Link {
     pub(crate) clogged: bool,
     /// Arrives when the link is released or healed.
     pub(crate) held: Vec<Packet>,
+    /// What its sender is told of it.
+    pub(crate) bytes: protocol::Link,
     /// When the last message that keeps its order arrives.
     last: Instant,
     /// Numbers what is sent, to notice reordering.
@@ -56,10 +61,24 @@ impl Network {
             cut: false,
             clogged: false,
             held: Vec::new(),
+            bytes: protocol::Link::default(),
             last: Instant(0),
             sent: 0,
             seen: 0,
             prng: self.prng.fork((from * nodes + to) as u64),
+        })
+    }
+
+    /// How far the links of a node have come. One that is not clogged carries all at once.
+    pub(crate) fn progress(
+        &mut self,
+        from: usize,
+    ) -> impl Iterator<Item = (NodeId, protocol::Link)> {
+        self.links[from].iter_mut().take(TOLD).map(|(to, link)| {
+            if !link.clogged {
+                link.bytes.carried = link.bytes.queued;
+            }
+            (NodeId(*to as u64 + 1), link.bytes)
         })
     }
 

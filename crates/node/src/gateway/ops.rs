@@ -222,13 +222,24 @@ impl Node {
         }
     }
 
+    /// Longer for a leader that is far, or whose link is full: copies would fill it more. One more try is left.
+    fn patience_with(&self, now: Now, op: &Op) -> Duration {
+        let leader = self.groups.get(&op.group).and_then(|it| it.leader_node());
+        let leader = leader.or_else(|| self.hints.get(&op.group).copied());
+        let leader = leader.filter(|it| self.alive.is_heard(now, *it, self.config.election.1));
+        let round_trip = leader.and_then(|it| self.rates.round_trip(it)).unwrap_or_default();
+        (2 * round_trip).min(self.config.request_timeout / 2).max(op.patience())
+    }
+
     /// Sends again what has had no answer for a while.
     pub(crate) fn retry(&mut self, now: Now, out: &mut Effects<Node>) {
         let overdue: Vec<u64> = self
             .gateway
             .ops
             .iter()
-            .filter(|(_, op)| op.tried.is_none_or(|at| at + op.patience() <= now.mono))
+            .filter(|(_, op)| {
+                op.tried.is_none_or(|at| at + self.patience_with(now, op) <= now.mono)
+            })
             .map(|(number, _)| *number)
             .collect();
         for number in overdue {

@@ -39,18 +39,10 @@ impl Node {
             .then(|| (STEPS * self.config.chunk_bytes).div_ceil(4 * nodes))
     }
 
-    /// Whether so much waits for the disk that a replica takes no more. Nobody else would slow down for it: a quorum
-    /// does without the slowest.
-    pub(super) fn outruns_disk(&self, group: GroupId, out: &Effects<Node>) -> bool {
-        out.unwritten() as u64 > 2 * self.backlog_limit(group)
-    }
-
     /// The gateway asks a keyspace over quorums, perhaps not for the first time.
     pub(crate) fn ask_quorum(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         let Some(op) = self.gateway.ops.get(&number) else { return };
-        if self.quorums.running.contains_key(&number)
-            || op.write && self.outruns_disk(op.group, out)
-        {
+        if self.quorums.running.contains_key(&number) || op.write && self.outruns_disk(out) {
             return; // The gateway asks again.
         }
         let Some(until) = self.waits_until(now, op) else {

@@ -417,7 +417,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let Some((id, sender, to, word)) = served::heard(from, content) else { return };
-        if word.brings_data() && self.outruns_disk(id, out) {
+        if word.brings_data() && self.outruns_disk(out) {
             return; // As if it were lost.
         }
         let Some(member) = self.quorums.members.get_mut(&id) else { return }; // Not created here yet, or damaged.

@@ -42,3 +42,23 @@ fn two_clocks_within_their_bound_may_differ_by_twice_as_much() {
     assert_eq!(allowed(Drift { ppm: 500 }), 1_001);
     assert_eq!(allowed(Drift { ppm: 100_000 }), 222_223);
 }
+
+#[test]
+fn distance_is_no_queue_and_a_longer_route_is_one_only_for_a_time() {
+    let (me, peer, mut rates) = (NodeId(1), NodeId(2), Rates::default());
+    rates.speaks(Now::default());
+    let mut queueing = |second: u64, there: u64, back: u64| {
+        let asked = Instant(0) + Duration::from_secs(second);
+        let heard = vec![(me, (asked, Duration::ZERO))];
+        let now = Now { mono: asked + Duration::from_millis(there + back), ..Now::default() };
+        rates.heard(
+            now,
+            (me, peer),
+            &Reading { sent: asked + Duration::from_millis(there), heard, ..Reading::default() },
+        );
+        rates.queueing(peer).expect("just heard").as_millis()
+    };
+    assert_eq!(queueing(1, 100, 100), 0);
+    assert_eq!(queueing(2, 300, 100), 0, "a full uplink would follow the leadership");
+    assert_eq!([queueing(3, 100, 200), queueing(1_003, 100, 200)], [100, 0]);
+}

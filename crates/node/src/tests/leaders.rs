@@ -31,6 +31,9 @@ pub(super) struct Cluster {
     /// A link that takes so many milliseconds, and what is on it with when it arrives.
     pub(super) slow: Option<((NodeId, NodeId), u64)>,
     late: VecDeque<(u64, (NodeId, NodeId, Packet))>,
+    pub(super) narrow: BTreeMap<(NodeId, NodeId), narrow::Narrow>,
+    /// A node that gets no turns.
+    pub(super) stands: Option<usize>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
     /// The newest reply of any node, as it was sent.
@@ -59,6 +62,8 @@ impl Cluster {
             cut: Vec::new(),
             slow: None,
             late: VecDeque::new(),
+            narrow: BTreeMap::new(),
+            stands: None,
             heard: vec![String::new(); size],
             last: Vec::new(),
             messages: 0,
@@ -94,7 +99,16 @@ impl Cluster {
 
     /// What arrives now.
     fn arrivals(&mut self) -> VecDeque<(NodeId, NodeId, Packet)> {
-        let mut mail = core::mem::take(&mut self.mail);
+        let mut mail = VecDeque::new();
+        for (from, to, packet) in self.mail.drain(..) {
+            match self.narrow.get_mut(&(from, to)) {
+                Some(link) => link.push(packet),
+                None => mail.push_back((from, to, packet)),
+            }
+        }
+        for ((from, to), link) in &mut self.narrow {
+            mail.extend(link.carry().map(|packet| (*from, *to, packet)));
+        }
         if let Some((link, takes)) = self.slow {
             let held;
             (held, mail) = mail.into_iter().partition(|(from, to, _)| (*from, *to) == link);
@@ -120,8 +134,11 @@ impl Cluster {
                 host.receive(from, packet);
             }
         }
-        for n in 0..self.nodes.len() {
+        for n in (0..self.nodes.len()).filter(|n| self.stands != Some(*n)) {
             let Some((host, log)) = &mut self.nodes[n] else { continue };
+            let own =
+                self.narrow.iter().filter(|(ends, it)| ends.0.0 == n as u64 + 1 && !it.is_untold);
+            host.tell_links(own.map(|((_, to), it)| (*to, it.bytes)));
             let mut actions = VecDeque::new();
             if self.writes[n].as_ref().is_some_and(|(ends, _)| *ends <= self.now) {
                 let (_, batch) = self.writes[n].take().unwrap();

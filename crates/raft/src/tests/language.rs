@@ -89,6 +89,7 @@ impl Language for Words {
     /// `declared`: a new group, in which node 1 stands first. `thrifty`: followers are spared for 4 ms. `narrow`: two
     /// messages may be on their way to a follower. `crowded`: the host has many groups at work. `witnesses`: 3
     /// and 5 are; 1 to 3 found the group. `spooling`: the host takes entries that leave memory.
+    /// `paced`: as `one-by-one`, and the host says when a link has room.
     fn config(&self, id: NodeId, nodes: &NodeSet, options: &[String]) -> Config {
         let mut config =
             Config { keep_bytes: 0, planted: self.0, ..Config::new(id, nodes.clone()) };
@@ -99,6 +100,7 @@ impl Language for Words {
             ["lease"] => config.lease = Some(Drift { ppm: 100_000 }),
             ["thrifty"] => config.spare_for = stdx::Duration::from_millis(4),
             ["spooling"] => config.spools = true,
+            ["paced"] => (config.paces, config.max_append_bytes) = (true, 1),
             ["crowded"] => config.crowded = true,
             ["witnesses"] => {
                 config.voters = ids("1,2,3").expect("ids");
@@ -135,6 +137,7 @@ impl Language for Words {
             ["step-down"] => Request::StepDown,
             ["compact", upto, of @ ..] => Request::Compact { mark: mark(nodes, upto, of)? },
             ["installed", upto, of @ ..] => Request::Installed { mark: mark(nodes, upto, of)? },
+            ["room", to] => Request::Room { to: NodeId(number(to)?) },
             ["unspool", upto] => Request::Unspool { upto: number(upto)? },
             ["entry", payload, "after", prev, "for", to] => {
                 let Mark { term, index, .. } = mark(nodes, prev, &[])?;
@@ -237,6 +240,7 @@ impl Language for Words {
             Output::Spool { prev, entries: gone } => {
                 format!("spool {} after {}", entries(gone), id(*prev))
             }
+            Output::NeedRoom { to, .. } => format!("needs room for {to}"),
             Output::NeedEntries { to, next } => format!("needs entries from {next} on for {to}"),
             Output::TransferOver { to, transfer } => format!("transfer {transfer} to {to} over"),
             Output::Chunk { from, mark, seq, bytes: chunk, last } => format!(

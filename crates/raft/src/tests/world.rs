@@ -166,6 +166,7 @@ impl Trial {
             spare_for: Duration::from_millis(seed % 2 * 40),
             hold_bytes: if seed.is_multiple_of(3) || spools { 300 } else { usize::MAX },
             spools,
+            paces: spools && seed % 4 < 2,
             witnesses: witnesses.then_some(is_witness),
             planted,
             ..Config::new(id, all.clone())
@@ -432,6 +433,7 @@ impl Trial {
             self.seen.truncated += u64::from(before.is_some_and(|before| last < before));
             self.last.insert(node, last);
         }
+        self.followers_match();
         if self.witnesses {
             self.nothing_rests_on_a_witness_alone();
         }
@@ -499,6 +501,7 @@ impl Trial {
                 self.world.request(node, Request::Chunk { to, transfer, mark, seq, bytes, last });
             }
             Output::Spool { prev, entries } => self.spool(node, prev, entries),
+            Output::NeedRoom { to, .. } => self.loads.push((node, Request::Room { to })),
             Output::NeedEntries { to, next } => self.load(node, to, next),
             Output::Chunk { mark, last: true, .. } => {
                 self.world.request(node, Request::Installed { mark });
@@ -568,11 +571,42 @@ impl Trial {
             if at == self.chain.len() {
                 self.chain.push(Fixed { term: entry.term, kind: entry.kind, told_in });
                 self.seen.committed += 1;
+                if self.faults {
+                    self.a_majority_holds(node, (entry.term, entry.index));
+                }
                 self.leader_completeness();
             } else {
                 let fixed = &self.chain[at];
                 let same = fixed.term == entry.term && fixed.kind == entry.kind;
                 assert!(same, "state machine safety: {node} differs at {}", entry.index);
+            }
+        }
+    }
+
+    /// Whether a node may hold this entry, for all that can be seen.
+    fn may_hold(&self, node: NodeId, (term, index): (u64, u64)) -> bool {
+        let holds = |it: &Raft| index < it.base().index || it.term_at(index) == Some(term);
+        self.world.core(node).is_none_or(holds)
+    }
+
+    /// Of the voters as of an entry that `leader` has just committed, or of later ones.
+    fn a_majority_holds(&self, leader: NodeId, entry: (u64, u64)) {
+        let holders = self.nodes.iter().copied().filter(|id| self.may_hold(*id, entry)).collect();
+        let log = &self.world.core(leader).expect("it commits").log;
+        let is_held = log.configurations_from(entry.1).any(|it| it.reached(&holders));
+        assert!(is_held, "{entry:?} is committed, and only {holders:?} hold it");
+    }
+
+    /// What a leader takes a follower to hold, it does, unless it has met a later one.
+    fn followers_match(&self) {
+        for core in self.nodes.iter().filter_map(|id| self.world.core(*id)) {
+            for (id, progress) in core.leads().into_iter().flat_map(|it| &it.followers) {
+                let Some(term) = core.term_at(progress.matched) else { continue };
+                let has_left = self.world.core(*id).is_some_and(|it| it.term() > core.term());
+                assert!(
+                    has_left || self.may_hold(*id, (term, progress.matched)),
+                    "{id} does not match"
+                );
             }
         }
     }

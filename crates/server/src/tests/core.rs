@@ -33,7 +33,7 @@ pub(crate) struct Core {
     kept: u64,
     heard: BTreeMap<NodeId, u64>,
     open: usize,
-    /// Commands of this turn, and the most of any.
+    /// Commands and messages of this turn, and the most of any.
     taken: usize,
     most: usize,
     /// Answered at the deadline.
@@ -73,6 +73,10 @@ impl Core {
                 out.send(NodeId(number(1)), Said(args.get(2).to_vec()));
                 out.output(reply(b"+OK\r\n"));
             }
+            b"FLOOD" => {
+                (0..number(2)).for_each(|_| out.send(NodeId(number(1)), Said(vec![0; 100_000])));
+                out.output(reply(b"+OK\r\n"));
+            }
             b"HEARD" => {
                 let heard = self.heard.get(&NodeId(number(1))).copied().unwrap_or(0);
                 out.output(reply(format!(":{heard}\r\n").as_bytes()));
@@ -106,6 +110,7 @@ impl Protocol for Core {
     fn step(&mut self, now: Now, input: Input<Core>, out: &mut Effects<Core>) {
         match input {
             Input::Message { from, message } => {
+                self.taken += 1;
                 *self.heard.entry(from).or_default() += message.0.len() as u64;
             }
             Input::Request(Request::Open { .. }) => self.open += 1,

@@ -80,3 +80,18 @@ fn garbage_from_a_peer_closes_the_link_and_nothing_else() {
     talk(&mut connect(&node), b"PING\r\n", b"+PONG\r\n");
     stop(node);
 }
+
+#[test]
+fn a_link_is_not_read_far_ahead_of_its_node() {
+    let [(a, _da), (b, _db)] = pair(["test", "test"]);
+    let (mut to_a, mut to_b) = (connect(&a), connect(&b));
+    while number(&mut to_b, "HEARD 1\r\n") == 0 {
+        talk(&mut to_a, b"TELL 2 hello\r\n", b"+OK\r\n");
+    }
+    talk(&mut to_a, b"FLOOD 2 500\r\n", b"+OK\r\n");
+    assert!((0..1_000_000).any(|_| number(&mut to_b, "HEARD 1\r\n") > 50_000_000));
+    let most = number(&mut to_b, "MOST\r\n");
+    assert!(most < 30, "{most} messages of 100 KB have waited");
+    stop(b);
+    stop(a);
+}

@@ -126,6 +126,7 @@ impl Told {
             | Output::NeedChunk { .. }
             | Output::Spool { .. }
             | Output::NeedEntries { .. }
+            | Output::NeedRoom { .. }
             | Output::TransferOver { .. }
             | Output::Chunk { .. }
             | Output::Install { .. }

@@ -32,7 +32,9 @@ fn planted_bugs_of_repairs_are_found() {
             run_seed(seed, Options { planted, ..Options::rot(seed) }).verdict.is_ok()
         };
         let finds = |seed| !holds(seed, Planted::one(mutant)) && holds(seed, Planted::NONE);
-        recorded::seed("rot", mutant, 0..1_000, finds);
+        // That one shows in fewer than one of a thousand worlds: `node/src/tests/repairs.rs` goes straight for it.
+        let seeds = if mutant == Mutant::ForgetDamage { 5_000 } else { 1_000 };
+        recorded::seed("rot", mutant, 0..seeds, finds);
     }
 }
 

@@ -1,0 +1,268 @@
+//! A node behind links that carry little: it catches up at their speed, is heard meanwhile, and slows nobody.
+
+use super::leaders::{Cluster, planted};
+use super::*;
+use crate::{Content, DEFAULT_GROUP};
+use protocol::Link;
+
+/// Bytes a millisecond: a chunk takes 80.
+const RATE: u64 = 200;
+const CHUNK: usize = 16 << 10;
+const GROUPS: u64 = 24;
+
+/// A link that carries [`RATE`], in order.
+#[derive(Default)]
+pub(super) struct Narrow {
+    pub(super) bytes: Link,
+    /// Whether its sender is kept in the dark about it.
+    pub(super) is_untold: bool,
+    is_stalled: bool,
+    queue: VecDeque<(u64, Packet)>,
+    /// The most bytes that have waited, and the bytes of all messages that have a value in them.
+    longest: u64,
+    bulk: u64,
+    forwarded: usize,
+}
+
+impl Narrow {
+    pub(super) fn push(&mut self, packet: Packet) {
+        let bytes = wire::encode(&packet).len() as u64;
+        self.bytes.queued += bytes;
+        self.bulk += if bytes > 1_000 { bytes } else { 0 };
+        self.forwarded += usize::from(matches!(packet.content, Content::Write { .. }));
+        self.longest = self.longest.max(self.bytes.queued - self.bytes.carried);
+        self.queue.push_back((self.bytes.queued, packet));
+    }
+
+    /// What arrives in this millisecond.
+    pub(super) fn carry(&mut self) -> impl Iterator<Item = Packet> {
+        let rate = if self.is_stalled { 0 } else { RATE };
+        self.bytes.carried = self.bytes.queued.min(self.bytes.carried + rate);
+        let arrived = self.queue.partition_point(|(end, _)| *end <= self.bytes.carried);
+        self.queue.drain(..arrived).map(|(_, packet)| packet)
+    }
+}
+
+impl Cluster {
+    /// With so many keyspaces, all led by the first node.
+    fn led_by_first(groups: u64, table: &str, snapshot_bytes: u64) -> Cluster {
+        let config =
+            move |n| Config { chunk_bytes: CHUNK, snapshot_bytes, ..planted(Planted::NONE)(n) };
+        let mut cluster = Cluster::new(3, config);
+        cluster.pass(3_000);
+        for group in 0..groups {
+            cluster.run(0, &format!("KEYSPACE CREATE k{group} TABLE {table}"));
+            cluster.run(0, &format!("KEYSPACE LEADER k{group} TO 1"));
+        }
+        cluster.pass(3_000);
+        cluster
+    }
+
+    /// Writes 4,000 bytes to so many keys of each keyspace.
+    fn fill_each(&mut self, groups: u64, keys: u64) {
+        for i in 0..groups * keys {
+            self.run(0, &format!("SET k{}:{i} {}", i % groups, "v".repeat(4_000)));
+        }
+    }
+
+    /// The same while the third is down; then it is back, and its link is narrow.
+    fn leave_behind(&mut self, groups: u64, keys: u64) {
+        self.crash(2);
+        self.pass(2_000);
+        self.fill_each(groups, keys);
+        self.pass(2_000);
+        self.start(2);
+        self.link();
+    }
+
+    /// From the first node to the third.
+    fn link(&mut self) -> &mut Narrow {
+        self.narrow.entry((NodeId(1), NodeId(3))).or_default()
+    }
+
+    fn lagging(&self) -> Vec<u64> {
+        let applied = |n: usize, id: &u64| self.core(n).groups[id].machine.applied();
+        self.core(0)
+            .groups()
+            .map(|(id, _)| id)
+            .filter(|id| applied(2, id) < applied(0, id))
+            .collect()
+    }
+
+    /// How many milliseconds the third takes to have all.
+    fn catch_up(&mut self) -> u64 {
+        let began = self.now();
+        while !self.lagging().is_empty() {
+            assert!(self.now() - began < 60_000, "it does not catch up");
+            self.pass(10);
+        }
+        self.now() - began
+    }
+
+    fn snapshots_received(&self) -> usize {
+        let received = |it: &&(usize, Output)| {
+            let Output::Event(crate::Event::Snapshot { received, keyspace, .. }) = &it.1 else {
+                return false;
+            };
+            *received && keyspace.starts_with('k')
+        };
+        self.told.iter().filter(received).count()
+    }
+}
+
+/// By snapshots, by entries and from spools. A machine that does not tell of its links is the planted bug.
+#[test]
+fn many_groups_catch_up_at_the_speed_of_their_link_and_keep_its_queue_short() {
+    const DATA: u64 = GROUPS * 20 * 4_000;
+    for (table, log, snapshots) in
+        [("memory", 32 << 10, 24), ("memory", 8 << 20, 0), ("disk", 128 << 10, 0)]
+    {
+        for is_untold in [false, true] {
+            let mut cluster = Cluster::led_by_first(GROUPS, table, log);
+            cluster.leave_behind(GROUPS, 20);
+            cluster.link().is_untold = is_untold;
+            let took = cluster.catch_up();
+            let Narrow { longest, bulk, .. } = *cluster.link();
+            let told =
+                format!("{table} {log} {is_untold}: {took} ms, {bulk} bytes, {longest} waited");
+            assert_eq!(cluster.snapshots_received(), snapshots, "{told}");
+            assert!(bulk < DATA * 21 / 20, "copies: {told}");
+            assert!(took < DATA / RATE * 3 / 2, "slow: {told}");
+            assert_eq!(longest / RATE > 300, is_untold, "{told}");
+        }
+    }
+}
+
+#[test]
+fn a_follower_that_has_caught_up_does_not_wait_for_the_others() {
+    let mut cluster = Cluster::led_by_first(GROUPS + 1, "memory", 8 << 20);
+    cluster.leave_behind(GROUPS, 20);
+    cluster.pass(2_000);
+    for _ in 0..4 {
+        cluster.run(0, &format!("SET k{GROUPS}:a {}", "v".repeat(2_000)));
+    }
+    cluster.pass(700);
+    assert_eq!(cluster.lagging().len() as u64, GROUPS);
+}
+
+/// Each stall is longer than an election timeout, and a group's turn comes only after several.
+#[test]
+fn transfers_go_on_after_their_leader_was_missed() {
+    let mut cluster = Cluster::led_by_first(GROUPS, "memory", 16 << 10);
+    cluster.leave_behind(GROUPS, 10);
+    cluster.cut = vec![(NodeId(2), NodeId(3))]; // No detour.
+    for _ in 0..40 {
+        for (is_stalled, millis) in [(false, 300), (true, 700)] {
+            cluster.link().is_stalled = is_stalled;
+            cluster.pass(millis);
+        }
+    }
+    assert_eq!(cluster.snapshots_received() as u64, GROUPS);
+    assert!(cluster.link().bulk < GROUPS * 42_000, "{} bytes", cluster.link().bulk);
+}
+
+/// It would keep the log of its node, and the group from snapshots of its own.
+#[test]
+fn a_part_of_a_snapshot_is_not_kept_for_ever() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 16 << 10);
+    cluster.leave_behind(1, 200);
+    cluster.pass(2_000);
+    (0..2).for_each(|n| cluster.crash(n));
+    for is_kept in [true, false] {
+        cluster.pass(5_000);
+        assert_eq!(cluster.core(2).groups[&(DEFAULT_GROUP + 1)].staging.is_some(), is_kept);
+    }
+}
+
+#[test]
+fn groups_do_not_each_keep_a_whole_log_for_a_follower_that_is_slow_in_all() {
+    const LOG: usize = 256 << 10;
+    let mut cluster = Cluster::led_by_first(GROUPS, "memory", LOG as u64);
+    cluster.leave_behind(1, 1_000); // Its transfer keeps the oldest record: nobody is asked to move on.
+    cluster.pass(1_000);
+    let mut most = 0;
+    for group in (1..GROUPS).cycle().take(1_400) {
+        cluster.run(0, &format!("SET k{group}:a {}", "v".repeat(4_000)));
+        let others = cluster.core(0).groups().filter(|(id, _)| *id > DEFAULT_GROUP + 1);
+        most = most.max(others.map(|(_, it)| it.raft.bytes_in_memory()).sum());
+    }
+    assert!(most < 10 * LOG, "{most} bytes");
+}
+
+#[test]
+fn a_follower_takes_no_more_while_its_disk_hangs() {
+    let mut cluster = Cluster::led_by_first(GROUPS, "memory", 1 << 20);
+    cluster.delays[2] = 10_000;
+    for group in (0..GROUPS).cycle().take(200) {
+        cluster.run(0, &format!("SET k{group}:a {}", "v".repeat(15_000)));
+    }
+    assert!(cluster.core(2).logged < 1_200_000, "{} bytes", cluster.core(2).logged);
+    cluster.delays[2] = 0;
+    cluster.catch_up();
+}
+
+#[test]
+fn a_command_is_not_forwarded_again_and_again_to_a_leader_that_is_far() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 1 << 20);
+    cluster.run(0, "KEYSPACE LEADER k0 TO 3");
+    cluster.slow = Some(((NodeId(3), NodeId(1)), 600));
+    cluster.pass(10_000);
+    cluster.link();
+    cluster.fill_each(1, 5);
+    assert_eq!(cluster.link().forwarded, 5);
+}
+
+/// How many keyspaces the third of three nodes leads.
+fn led_by_third(cluster: &Cluster) -> usize {
+    cluster.leaders().into_iter().filter(|(id, by)| *id >= DEFAULT_GROUP && *by == 2).count()
+}
+
+fn evenly_led() -> Cluster {
+    let mut cluster =
+        Cluster::new(3, |n| Config { chunk_bytes: CHUNK, ..planted(Planted::NONE)(n) });
+    (0..8).for_each(|group| cluster.run(0, &format!("KEYSPACE CREATE k{group}")));
+    cluster.pass(20_000);
+    assert_eq!(led_by_third(&cluster), 3);
+    cluster
+}
+
+#[test]
+fn a_node_leads_nothing_while_its_links_are_full() {
+    let mut cluster = evenly_led();
+    cluster.narrow.extend([1, 2].map(|from| ((NodeId(from), NodeId(3)), Narrow::default())));
+    let groups = cluster.leaders().into_iter().filter(|(id, by)| *id > DEFAULT_GROUP && *by < 2);
+    for (id, _) in groups.collect::<Vec<_>>().into_iter().cycle().take(1_000) {
+        let group = id - DEFAULT_GROUP - 1;
+        cluster.run(0, &format!("SET k{group}:{} {}", cluster.now(), "v".repeat(8_000)));
+    }
+    cluster.pass(3_000);
+    assert_eq!(led_by_third(&cluster), 0);
+    cluster.pass(70_000);
+    assert_eq!(led_by_third(&cluster), 3);
+}
+
+#[test]
+fn a_node_leads_nothing_while_it_stands_still_most_of_the_time() {
+    let mut cluster = evenly_led();
+    for round in 0..200 {
+        for (stands, millis) in [(Some(2), 175), (None, 25)] {
+            cluster.stands = stands;
+            cluster.pass(millis);
+        }
+        assert!(round < 40 || led_by_third(&cluster) == 0, "round {round}");
+    }
+    cluster.pass(30_000);
+    assert_eq!(led_by_third(&cluster), 3);
+}
+
+#[test]
+fn leaders_are_elected_though_two_syncs_outlast_an_election_timeout() {
+    let mut cluster = evenly_led();
+    cluster.delays = vec![250; 3];
+    cluster.crash(2);
+    for _ in 0..200 {
+        cluster.ask(0, "SET a 1");
+        cluster.pass(100);
+    }
+    assert_eq!(cluster.leaders().len(), 10);
+}
