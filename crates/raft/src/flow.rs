@@ -122,6 +122,7 @@ impl Raft {
         if progress.awaits_answer() && progress.round <= progress.sent_after {
             return;
         }
+        progress.has_gap &= !progress.awaits_answer();
         match &mut progress.flow {
             Flow::Probe { asked, .. } => *asked = asked.filter(|at| now.since(*at) < heartbeat),
             Flow::Replicate { inflight, moved, .. } => {

@@ -243,6 +243,7 @@ impl Progress {
             heard: now,
             round: 0,
             sent_after: 0,
+            has_gap: false,
             told: 0,
             priority: 0,
             absent: false,

@@ -175,7 +175,7 @@ impl Raft {
             return Err(Ignored::StaleReply);
         }
         let next = agreed.min(prev).max(progress.matched + 1);
-        progress.flow = Flow::Probe { next, asked: None };
+        (progress.flow, progress.has_gap) = (Flow::Probe { next, asked: None }, true);
         self.feed(from, now, out);
         Ok(())
     }

@@ -105,9 +105,8 @@ impl Raft {
             Flow::Snapshot(transfer) => transfer.mark.as_ref().map(|mark| mark.index),
             Flow::Probe { asked: Some(LONG_AGO), .. } => None,
             // One lost message must not cost a snapshot.
-            Flow::Probe { .. } => {
-                Some(progress.matched).filter(|it| *it >= self.base().index.max(1))
-            }
+            Flow::Probe { .. } => Some(progress.matched)
+                .filter(|it| progress.has_gap && *it >= self.base().index.max(1)),
         };
         let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
         let waiting = followers.filter(|(id, _)| !self.spools_for(**id));

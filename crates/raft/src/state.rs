@@ -139,6 +139,8 @@ pub(crate) struct Progress {
     pub(crate) round: u64,
     /// The latest that had begun when it was last sent entries or a chunk.
     pub(crate) sent_after: u64,
+    /// It has rejected entries, and has passed over none in silence since: it takes what it lacks.
+    pub(crate) has_gap: bool,
     /// The commit index it was last told.
     pub(crate) told: u64,
     /// How much it is wanted as a leader, by its last answer.

@@ -241,18 +241,22 @@ fn a_node_leads_nothing_while_its_links_are_full() {
     assert_eq!(led_by_third(&cluster), 3);
 }
 
+/// In one of the phases it runs just when its peers speak: only its timers show the stalls.
 #[test]
 fn a_node_leads_nothing_while_it_stands_still_most_of_the_time() {
-    let mut cluster = evenly_led();
-    for round in 0..200 {
-        for (stands, millis) in [(Some(2), 175), (None, 25)] {
-            cluster.stands = stands;
-            cluster.pass(millis);
+    for phase in 0..8 {
+        let mut cluster = evenly_led();
+        cluster.pass(25 * phase);
+        for round in 0..150 {
+            for (stands, millis) in [(Some(2), 175), (None, 25)] {
+                cluster.stands = stands;
+                cluster.pass(millis);
+            }
+            assert!(round < 40 || led_by_third(&cluster) == 0, "phase {phase}, round {round}");
         }
-        assert!(round < 40 || led_by_third(&cluster) == 0, "round {round}");
+        cluster.pass(30_000);
+        assert_eq!(led_by_third(&cluster), 3);
     }
-    cluster.pass(30_000);
-    assert_eq!(led_by_third(&cluster), 3);
 }
 
 #[test]
