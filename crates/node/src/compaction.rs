@@ -74,8 +74,8 @@ impl Node {
         TOO_LONG * self.config.snapshot_bytes / self.census.len().max(1) as u64
     }
 
-    /// Old entries of a group stay in memory. If that is for a follower, only a snapshot lets them go, and by itself
-    /// each group would wait with that for `snapshot-bytes`.
+    /// Writes a snapshot early if a follower keeps too many old entries in memory: nothing else lets them go, and each
+    /// group would wait for `snapshot-bytes` of its own.
     pub(crate) fn stop_waiting(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let group = &self.groups[&id];
         let most = self.share_for_followers().max(TOO_LONG * group.machine.bytes());

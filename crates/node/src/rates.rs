@@ -1,4 +1,5 @@
 //! How fast the clocks of other nodes run, compared with the one here; and the leases that rest on it.
+//! The same exchanges show how long messages take, for `leaders` and the gateway.
 //!
 //! `READS lease DRIFT=d` declares what a monotonic clock gains or loses at most. Whether that is so can be measured by
 //! what nodes tell each other anyway (`clocks::Reading`). Of an [`Exchange`] four moments are known: this node spoke,

@@ -117,14 +117,15 @@ pub enum Request {
         /// Who shall receive the log without a vote.
         learners: NodeSet,
     },
-    /// Hand leadership to a voter (section 3.10). It is over when another leads, or after an election timeout, when
-    /// this replica goes on. Until then no proposals are taken.
+    /// Hand leadership to a voter (section 3.10). It is over when another leads, or this replica goes on: an election
+    /// timeout after the target was told, or after up to three in which it did not get the log.
+    /// Until then no proposals are taken.
     Transfer {
         /// Who shall lead.
         to: NodeId,
     },
     /// This replica should not lead: its disk crawls, or fails. Hands over to the best follower if there is one, and
-    /// leads no more after an election timeout in any case. For a while it counts as of no priority.
+    /// leads no more when that is over in any case. For a while it counts as of no priority.
     StepDown,
     /// The host has lost its connection to a peer: what was in flight to it may be gone.
     Unreachable {

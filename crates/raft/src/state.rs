@@ -106,7 +106,7 @@ pub(crate) struct Leader {
     pub(crate) handover: Option<Handover>,
 }
 
-/// Leadership on its way to another. Left when a later term is seen, or given up at `until`.
+/// Leadership on its way to another. Left when a later term is seen, or given up from `until` on.
 #[derive(Clone, Debug)]
 pub(crate) struct Handover {
     pub(crate) to: NodeId,

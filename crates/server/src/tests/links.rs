@@ -30,14 +30,19 @@ fn number(stream: &mut TcpStream, command: &str) -> u64 {
     String::from_utf8_lossy(&line[1..]).trim().parse().unwrap()
 }
 
-#[test]
-fn messages_reach_the_peer_once_the_link_is_up() {
-    let [(a, _da), (b, _db)] = pair(["test", "test"]);
-    let (mut to_a, mut to_b) = (connect(&a), connect(&b));
-    // Before the link is up a message is dropped, so tell until one was heard.
+/// A client of each, once the second hears the first: until then messages are dropped.
+fn linked(a: &NodeHandle, b: &NodeHandle) -> (TcpStream, TcpStream) {
+    let (mut to_a, mut to_b) = (connect(a), connect(b));
     while number(&mut to_b, "HEARD 1\r\n") == 0 {
         talk(&mut to_a, b"TELL 2 hello\r\n", b"+OK\r\n");
     }
+    (to_a, to_b)
+}
+
+#[test]
+fn messages_reach_the_peer_once_the_link_is_up() {
+    let [(a, _da), (b, _db)] = pair(["test", "test"]);
+    let (mut to_a, mut to_b) = linked(&a, &b);
     let before = number(&mut to_b, "HEARD 1\r\n");
     let big = format!("*3\r\n$4\r\nTELL\r\n$1\r\n2\r\n$1000000\r\n{}\r\n", "x".repeat(1_000_000));
     for _ in 0..20 {
@@ -84,10 +89,7 @@ fn garbage_from_a_peer_closes_the_link_and_nothing_else() {
 #[test]
 fn a_link_is_not_read_far_ahead_of_its_node() {
     let [(a, _da), (b, _db)] = pair(["test", "test"]);
-    let (mut to_a, mut to_b) = (connect(&a), connect(&b));
-    while number(&mut to_b, "HEARD 1\r\n") == 0 {
-        talk(&mut to_a, b"TELL 2 hello\r\n", b"+OK\r\n");
-    }
+    let (mut to_a, mut to_b) = linked(&a, &b);
     talk(&mut to_a, b"FLOOD 2 500\r\n", b"+OK\r\n");
     assert!((0..1_000_000).any(|_| number(&mut to_b, "HEARD 1\r\n") > 50_000_000));
     let most = number(&mut to_b, "MOST\r\n");
