@@ -122,7 +122,8 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
             other => {
                 arguments.worlds = Worlds::named(other).ok_or(format!(
                     "no argument `{other}`; known: --seeds FROM..TO, --jobs N, --minutes N, --mutants, \
-                     --quorums, --contracts, --members, --witnesses, --large, --rebuilds, --rot, --misreads, --seed N"
+                     --quorums, --contracts, --members, --witnesses, --large, --rebuilds, --rot, --misreads, \
+                     --narrow, --seed N"
                 ))?;
             }
         }

@@ -163,6 +163,29 @@ pub enum Message {
         epoch: u64,
     },
 }
+
+impl Message {
+    /// The ticket under which it asks to store something, if it does.
+    pub fn stores(&self) -> Option<u64> {
+        let (Message::Store { ticket, .. } | Message::StoreIn { ticket, .. }) = self else {
+            return None;
+        };
+        Some(*ticket)
+    }
+
+    /// About how many bytes of keys and values it brings for its receiver's log; none if it is not of that kind.
+    pub fn cargo(&self) -> Option<usize> {
+        match self {
+            Message::Store { key, version, .. } | Message::StoreIn { key, version, .. } => {
+                Some(key.len() + version.size())
+            }
+            Message::Chunk { registers, .. } => {
+                Some(registers.iter().map(|(key, it)| key.len() + it.size()).sum())
+            }
+            _ => None,
+        }
+    }
+}
 wire_enum!(Message, version 1 {
     1 => Query { ticket, key },
     2 => Answer { ticket, version },

@@ -55,6 +55,12 @@ impl Abd {
         }
     }
 
+    /// Whether a client has no answer yet that `node` could bring nearer by storing what has this ticket.
+    pub fn awaits(&self, ticket: u64, node: NodeId) -> bool {
+        let phase = self.operations.get(&ticket).map(|it| &it.phase);
+        matches!(phase, Some(Phase::Store { holders, .. }) if !holders.contains(node))
+    }
+
     /// Somebody wants something held here.
     pub(crate) fn on_store(
         &mut self,

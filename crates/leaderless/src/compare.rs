@@ -9,7 +9,7 @@
 //! Amid writes the trees always differ, by those on their way, and to look for each would take a round trip or two. So
 //! a comparison also ends when the asker's clock has overtaken that one: it knows by then all that the other did.
 
-use crate::message::Part;
+use crate::message::{self, Part};
 use crate::step::Handled;
 use crate::table::{Place, place, sum};
 use crate::tree::LEAVES;
@@ -83,6 +83,7 @@ impl Leaderless {
         if comparison.tries == 0 {
             comparison.ticket = ticket; // Else a long answer may be on its way, and is as good.
         }
+        let ticket = comparison.ticket;
         let question = match &mut comparison.open {
             Question::Sums(part) => {
                 let (sum, stamp) = (self.table.tree.sum(*part), self.stamp);
@@ -189,8 +190,7 @@ impl Leaderless {
                 last = hash - 1;
                 break;
             }
-            let values = held.known.standing.values().filter_map(|v| v.value.as_ref());
-            bytes += key.len() + values.map(|value| value.len()).sum::<usize>();
+            bytes += message::bytes(key, &held.known);
             keys.push((key.clone(), held.known.clone()));
         }
         assert!(first <= last, "an answer that ends before it begins");
@@ -218,10 +218,7 @@ impl Leaderless {
         if upto < last {
             comparison.rest.push(Question::Keys(upto + 1, last));
         }
-        let values = |known: &Known| -> usize {
-            known.standing.values().filter_map(|it| it.value.as_ref()).map(|it| it.len()).sum()
-        };
-        let bytes = keys.iter().map(|(key, known)| key.len() + values(known)).sum();
+        let bytes = keys.iter().map(|(key, known)| message::bytes(key, known)).sum();
         let pause = self.config.takes(bytes);
         self.sweep.comparison.as_mut().expect("just seen").pause = pause;
         let mut ahead = clock.clone();
@@ -290,7 +287,7 @@ impl Leaderless {
         }
         let Some(next) = next else { return true };
         let comparison = self.sweep.comparison.as_mut().expect("just seen");
-        comparison.open = next;
+        (comparison.open, comparison.ticket) = (next, 0); // What was asked twice may be answered twice.
         assert!(comparison.pause.is_zero() || self.config.fetch_rate > 0, "it waits for nothing");
         if comparison.pause.is_zero() {
             self.compare(out);

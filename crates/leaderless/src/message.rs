@@ -180,6 +180,36 @@ pub enum Message {
         ticket: u64,
     },
 }
+
+/// About the bytes of a range of dots. A write carries the clock of its replica, with all its gaps.
+const RANGE: usize = 8;
+
+/// Of a key and the values that stand.
+pub(crate) fn bytes(key: &Bytes, known: &Known) -> usize {
+    let values = known.standing.values().flat_map(|it| &it.value);
+    key.len() + values.map(|it| it.len()).sum::<usize>()
+}
+
+impl Message {
+    /// The ticket under which it asks to store something, if it does.
+    pub fn stores(&self) -> Option<u64> {
+        let Message::Store { ticket, .. } = self else { return None };
+        Some(*ticket)
+    }
+
+    /// About how many bytes of keys and values it brings for its receiver's log; none if it is not of that kind.
+    pub fn cargo(&self) -> Option<usize> {
+        match self {
+            Message::Store { key, known, .. } => {
+                Some(bytes(key, known) + RANGE * known.seen.ranges().count())
+            }
+            Message::Fetched { keys, .. } => {
+                Some(keys.iter().map(|(key, it)| bytes(key, it)).sum())
+            }
+            _ => None,
+        }
+    }
+}
 wire_enum!(Message, version 1 {
     1 => Read { ticket, key },
     2 => Answer { ticket, known, ages },

@@ -93,6 +93,17 @@ impl Then {
 }
 
 impl Leaderless {
+    /// Whether a client has no answer yet that `node` could bring nearer by storing what has this ticket.
+    pub fn awaits(&self, ticket: u64, node: NodeId) -> bool {
+        match self.operations.get(&ticket).map(|it| &it.task) {
+            Some(
+                Task::Spread { acks: have, answered: None, .. }
+                | Task::Repair { holders: have, .. },
+            ) => !have.contains(node),
+            _ => false,
+        }
+    }
+
     /// A name for a question.
     pub(crate) fn ticket(&mut self) -> u64 {
         self.tickets += 1;

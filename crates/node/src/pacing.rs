@@ -7,11 +7,12 @@
 //!
 //! Only what was let go here counts as waiting: other traffic can make the line slow, but not stop it.
 
+use crate::api::Config;
 use crate::message::GroupId;
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeSet, VecDeque};
 use protocol::{Effects, Input, Link};
-use stdx::{Duration, Instant, NodeId, Now};
+use stdx::{Instant, NodeId, Now};
 
 /// In heartbeats: well below an election timeout.
 const SPAN: u32 = 2;
@@ -21,9 +22,9 @@ const LOOKS: u32 = 25;
 /// A group's follower.
 type To = (GroupId, NodeId);
 
-/// What this node has let onto one link, and who waits for it.
+/// What was let onto one link, of one kind of traffic, and is still there.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pacer {
+pub(crate) struct Meter {
     /// The link at the last look.
     seen: Link,
     /// Bytes that the machine has yet to queue, and the turn that let them go.
@@ -36,6 +37,12 @@ pub(crate) struct Pacer {
     /// When this span began and what the link had carried by then; how much it carried in the one before.
     began: (Instant, u64),
     lately: u64,
+}
+
+/// Who waits for one link.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pacer {
+    meter: Meter,
     /// Those who lack one message, and the others; and all, by their line.
     lines: [VecDeque<To>; 2],
     in_line: BTreeSet<(usize, To)>,
@@ -55,9 +62,18 @@ impl Pacer {
         assert!(self.in_line.remove(&(line, to)), "twice in one line");
         Some(to)
     }
+}
 
-    /// Whether another message may go.
-    fn has_room(&mut self, now: Instant, link: Link, span: Duration, least: u64) -> bool {
+impl Meter {
+    /// A message goes.
+    pub(crate) fn let_go(&mut self, bytes: u64) {
+        (self.fresh, self.waiting) = (self.fresh + bytes, self.waiting + bytes);
+    }
+
+    /// Whether another may. A link of which the machine says nothing has no limit.
+    pub(crate) fn has_room(&mut self, now: Instant, link: Option<Link>, config: &Config) -> bool {
+        let Some(link) = link else { return true };
+        let (span, least) = (config.heartbeat * SPAN, config.chunk_bytes as u64);
         if link.carried < core::mem::replace(&mut self.seen, link).carried {
             self.queued.clear(); // It is a new link.
             (self.waiting, self.began) = (self.fresh, (now, link.carried));
@@ -88,6 +104,11 @@ impl Node {
             return self.give_room(now, hop, to, out);
         }
         self.pacer(hop).join(to, is_last);
+        self.look_at_links_soon(now);
+    }
+
+    /// Something waits for room.
+    pub(crate) fn look_at_links_soon(&mut self, now: Now) {
         self.timers.no_later(Timer::Pace, now.mono + self.config.heartbeat / LOOKS);
     }
 
@@ -102,7 +123,7 @@ impl Node {
             }
         }
         if self.pacers.values().any(|pacer| !pacer.in_line.is_empty()) {
-            self.timers.no_later(Timer::Pace, now.mono + self.config.heartbeat / LOOKS);
+            self.look_at_links_soon(now);
         }
     }
 
@@ -110,17 +131,14 @@ impl Node {
         self.pacers.get_mut(&hop).expect("made when room was first needed")
     }
 
-    /// A link of which the machine says nothing has no limit.
     fn has_room(&mut self, now: Now, hop: NodeId, out: &Effects<Node>) -> bool {
-        let (span, least) = (self.config.heartbeat * SPAN, self.config.chunk_bytes as u64);
-        out.link(hop).is_none_or(|link| self.pacer(hop).has_room(now.mono, link, span, least))
+        self.pacers.entry(hop).or_default().meter.has_room(now.mono, out.link(hop), &self.config)
     }
 
     fn give_room(&mut self, now: Now, hop: NodeId, (id, to): To, out: &mut Effects<Node>) {
         let Some(group) = self.groups.get(&id) else { return };
         let bytes = group.raft.room_needed(to) as u64;
-        let pacer = self.pacer(hop);
-        (pacer.fresh, pacer.waiting) = (pacer.fresh + bytes, pacer.waiting + bytes);
+        self.pacer(hop).meter.let_go(bytes);
         self.drive(now, id, Input::Request(raft::Request::Room { to }), out);
     }
 }

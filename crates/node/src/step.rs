@@ -62,6 +62,7 @@ impl Protocol for Node {
                 self.settle(now, out);
             }
             if self.unasked.is_empty() {
+                self.work_off_backlogs(now, out);
                 return self.feel_pulse(now, out);
             }
             self.ask_reads(now, out);

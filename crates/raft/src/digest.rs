@@ -55,7 +55,9 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
         (progress.fetched, progress.awaits_answer().then_some(progress.sent_after)).hash(into);
         progress.loaded.as_ref().map(|it| (it.0, it.1.len())).hash(into);
         match &progress.flow {
-            Flow::Probe { next, asked } => (0u8, next, asked.is_some()).hash(into),
+            Flow::Probe { next, asked } => {
+                (0u8, next, asked.is_some(), progress.has_gap).hash(into);
+            }
             Flow::Replicate { next, inflight, .. } => {
                 (1u8, next).hash(into);
                 inflight.iter().for_each(|sent| sent.hash(into));

@@ -136,6 +136,11 @@ impl Raft {
 }
 
 impl Progress {
+    /// As if a probe had left long ago: no entries wait for it, and a heartbeat that it answers lets the next go.
+    pub(crate) fn set_aside(&mut self, next: u64) {
+        (self.flow, self.has_gap) = (Flow::Probe { next, asked: Some(Instant(0)) }, false);
+    }
+
     /// Whether entries or a chunk are on their way to it.
     pub(crate) fn awaits_answer(&self) -> bool {
         match &self.flow {

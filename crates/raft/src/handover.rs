@@ -58,10 +58,14 @@ impl Raft {
         open && self.is_heir(to) && level && !self.is_absent(to)
     }
 
-    /// Whether a follower answers, holds what is committed, and was sent the rest: if it is late, so are the others.
+    /// Whether a follower is near and holds what is committed: if it is late, so are the others.
     fn keeps_pace(&self, progress: &Progress, now: Instant) -> bool {
+        self.is_near(progress, now) && progress.matched >= self.commit
+    }
+
+    /// Whether a follower answers, and was sent all there is.
+    fn is_near(&self, progress: &Progress, now: Instant) -> bool {
         matches!(progress.flow, Flow::Replicate { next, .. } if next > self.log.last().index)
-            && progress.matched >= self.commit
             && now.since(progress.heard) < self.config.election.1
     }
 
@@ -160,7 +164,7 @@ impl Raft {
     pub(crate) fn give_up_handover(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let Some(leader) = self.leads() else { return };
         let Some(Handover { to, until, told, leaves }) = leader.handover else { return };
-        let is_near = !told && leader.followers.get(&to).is_some_and(|it| self.keeps_pace(it, now));
+        let is_near = !told && leader.followers.get(&to).is_some_and(|it| self.is_near(it, now));
         if now < until || is_near && now < until + self.config.election.0 * GRACE {
             return;
         }

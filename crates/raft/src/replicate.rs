@@ -1,6 +1,6 @@
 //! Log replication, the leader's side: sections 3.5, 10.2 (batching, pipelining, parallel write).
 
-use crate::state::{Flow, Handover, LONG_AGO, Leader, Progress, Role};
+use crate::state::{Flow, Handover, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Entry, Ignored, Inflight, Kind, LogId, Message, Output, Raft, Record};
 use alloc::collections::VecDeque;
@@ -187,7 +187,7 @@ impl Raft {
             Flow::Probe { next, .. } => next,
             Flow::Snapshot(_) => return Ok(()),
         };
-        progress.flow = Flow::Probe { next, asked: Some(LONG_AGO) };
+        progress.set_aside(next);
         Ok(())
     }
 }

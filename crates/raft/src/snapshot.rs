@@ -5,7 +5,7 @@
 //! leader's term, so that chunks of an earlier attempt are known by name.
 
 use crate::log::{Log, Room};
-use crate::state::{Flow, Incoming, LONG_AGO, Progress, Role, Transfer};
+use crate::state::{Flow, Incoming, Progress, Role, Transfer};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Mark, Message, Output, Raft, Record};
 use alloc::vec::Vec;
@@ -63,10 +63,8 @@ impl Raft {
 
     /// The host has dropped its view for `to`: the entries since are let go, and a later heartbeat starts over.
     pub fn abandon_transfer(&mut self, to: NodeId) {
-        if let Some(Progress { flow: flow @ Flow::Snapshot(_), matched, .. }) =
-            self.progress_mut(to)
-        {
-            *flow = Flow::Probe { next: *matched + 1, asked: Some(LONG_AGO) };
+        if let Some(progress @ Progress { flow: Flow::Snapshot(_), .. }) = self.progress_mut(to) {
+            progress.set_aside(progress.matched + 1);
         }
     }
 
@@ -103,7 +101,6 @@ impl Raft {
         let needed = |progress: &Progress| match &progress.flow {
             Flow::Replicate { .. } => Some(progress.matched),
             Flow::Snapshot(transfer) => transfer.mark.as_ref().map(|mark| mark.index),
-            Flow::Probe { asked: Some(LONG_AGO), .. } => None,
             // One lost message must not cost a snapshot.
             Flow::Probe { .. } => Some(progress.matched)
                 .filter(|it| progress.has_gap && *it >= self.base().index.max(1)),

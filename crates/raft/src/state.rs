@@ -154,9 +154,6 @@ pub(crate) struct Progress {
     pub(crate) loaded: Option<Box<(LogId, Vec<crate::Entry>)>>,
 }
 
-/// As if a probe had left then: no entries wait for that follower, and a heartbeat that it answers lets the next go.
-pub(crate) const LONG_AGO: Instant = Instant(0);
-
 /// How entries go to a follower.
 #[derive(Clone, Debug)]
 pub(crate) enum Flow {

@@ -80,7 +80,7 @@ impl<B: Boot> World<B> {
         if up.host.ready() || due {
             self.counters.turns += 1;
             node.changes += 1;
-            up.host.tell_links(self.net.progress(index));
+            up.host.tell_links(self.net.progress(index, now));
             up.host.turn(&mut || clock.now(now), &mut up.actions);
             self.mark(1, index as u64);
             if due {
@@ -234,13 +234,9 @@ impl<B: Boot> World<B> {
         id: u64,
         encode: impl FnOnce(&mut Vec<u8>),
     ) {
-        let (number, fate) = self.net.send(from, to, self.now);
-        if fate == Fate::Lost {
-            return self.lost_at(from, id, Loss::Chance);
-        }
         let mut bytes = self.spare.pop().unwrap_or_default();
         encode(&mut bytes);
-        self.net.link(from, to).bytes.queued += bytes.len() as u64;
+        let (number, fate) = self.net.send(from, to, self.now, bytes.len() as u64);
         let lives = (self.nodes[from].life, self.nodes[to].life);
         let packet = Packet { from, claimed, to, lives, number, id, bytes };
         let at = match fate {
@@ -252,7 +248,7 @@ impl<B: Boot> World<B> {
                 at
             }
             Fate::Once(at) => at,
-            Fate::Lost => unreachable!("handled above"),
+            Fate::Lost(why) => return self.lost_at(from, id, why),
         };
         self.agenda.push(at, Agenda::Deliver(packet));
     }

@@ -51,6 +51,8 @@ pub enum Fault {
     Delay(Spread),
     /// What the first sends the second takes this long, until healed.
     SlowLink(NodeId, NodeId, Spread),
+    /// From the first to the second go so many bytes a second, one message after the other, until healed.
+    NarrowLink(NodeId, NodeId, u64),
     /// The node's disk takes this long to sync, until healed.
     SlowDisk(NodeId, Spread),
     /// The node's next sync fails, if it is up: what it should have persisted never will be.
@@ -115,7 +117,7 @@ impl Fault {
             Fault::Reorder(_) => Some(Model::Reordering),
             Fault::Damage(_) => Some(Model::DamagedMessage),
             Fault::Delay(_) => Some(Model::Delay),
-            Fault::SlowLink(..) => Some(Model::SlowLink),
+            Fault::SlowLink(..) | Fault::NarrowLink(..) => Some(Model::SlowLink),
             Fault::SlowDisk(..) => Some(Model::SlowDisk),
             Fault::FailSync(_) => Some(Model::FailingSync),
             Fault::FullDisk(_) => Some(Model::FullDisk),
@@ -156,6 +158,7 @@ impl Fault {
             Fault::Clog(from, to) => Fault::Clog(name(*from)?, name(*to)?),
             Fault::Release(from, to) => Fault::Release(name(*from)?, name(*to)?),
             Fault::SlowLink(from, to, spread) => Fault::SlowLink(name(*from)?, name(*to)?, *spread),
+            Fault::NarrowLink(from, to, rate) => Fault::NarrowLink(name(*from)?, name(*to)?, *rate),
             Fault::SlowDisk(node, spread) => Fault::SlowDisk(name(*node)?, *spread),
             Fault::FailSync(node) => Fault::FailSync(name(*node)?),
             Fault::FullDisk(node) => Fault::FullDisk(name(*node)?),
@@ -194,6 +197,7 @@ impl Fault {
             | Fault::Clog(node, _)
             | Fault::Release(node, _)
             | Fault::SlowLink(node, ..)
+            | Fault::NarrowLink(node, ..)
             | Fault::SlowDisk(node, _)
             | Fault::FailSync(node)
             | Fault::FullDisk(node)
@@ -256,6 +260,9 @@ impl fmt::Display for Fault {
             Fault::Delay(slow) => write!(f, "all links are slow: a message takes {slow}"),
             Fault::SlowLink(from, to, slow) => {
                 write!(f, "the link from node {from} to node {to} is slow: a message takes {slow}")
+            }
+            Fault::NarrowLink(from, to, rate) => {
+                write!(f, "the link from node {from} to node {to} carries {rate} bytes a second")
             }
             Fault::SlowDisk(node, slow) => {
                 write!(f, "node {node} has a slow disk: a sync takes {slow}")

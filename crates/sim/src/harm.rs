@@ -1,5 +1,6 @@
 //! How a world carries out faults, and how it heals.
 
+use crate::net::Link;
 use crate::trace::What;
 use crate::world::{Agenda, Node};
 use crate::{Boot, Fault, SimDisk, Spread, Why, World, disk};
@@ -34,10 +35,8 @@ impl<B: Boot> World<B> {
             Fault::Reorder(ppm) => self.net.each(|config| config.reorder_ppm = *ppm),
             Fault::Damage(ppm) => self.damage_ppm = *ppm,
             Fault::Delay(spread) => self.net.each(|config| config.delay = *spread),
-            Fault::SlowLink(from, to, spread) => {
-                let (from, to) = (self.index(*from), self.index(*to));
-                self.net.link(from, to).config.delay = *spread;
-            }
+            Fault::SlowLink(from, to, spread) => self.between(*from, *to).config.delay = *spread,
+            Fault::NarrowLink(from, to, rate) => self.between(*from, *to).narrow(*rate),
             Fault::SlowNode(node, spread) => self.slow_node(*node, *spread),
             Fault::SendOmission(node, ppm) => {
                 let index = self.index(*node);
@@ -202,10 +201,13 @@ impl<B: Boot> World<B> {
         self.counters.partitions += u64::from(cut);
     }
 
+    fn between(&mut self, from: NodeId, to: NodeId) -> &mut Link {
+        self.net.link(self.index(from), self.index(to))
+    }
+
     /// Holds back what `from` sends `to`.
     pub fn clog(&mut self, from: NodeId, to: NodeId) {
-        let (from, to) = (self.index(from), self.index(to));
-        self.net.link(from, to).clogged = true;
+        self.between(from, to).clogged = true;
         self.counters.clogs += 1;
     }
 
@@ -218,8 +220,7 @@ impl<B: Boot> World<B> {
 
     /// Gives one directed link its own character, until healed.
     pub fn link(&mut self, from: NodeId, to: NodeId, config: crate::NetConfig) {
-        let (from, to) = (self.index(from), self.index(to));
-        self.net.link(from, to).config = config;
+        self.between(from, to).config = config;
     }
 
     /// From here on nothing goes wrong by chance either and nothing takes long, what disks had still in store

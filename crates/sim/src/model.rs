@@ -22,7 +22,7 @@ pub enum Model {
     SlowProcess,
     /// [`crate::Fault::Pause`].
     Pause,
-    /// [`crate::Fault::SlowLink`].
+    /// [`crate::Fault::SlowLink`], [`crate::Fault::NarrowLink`].
     SlowLink,
     /// [`crate::Fault::SlowDisk`].
     SlowDisk,

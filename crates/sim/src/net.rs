@@ -1,14 +1,17 @@
 //! Directed links. A link keeps the order of what it carries, as a connection does, except where reordering is
-//! drawn; what a cut or a clog meets is lost or held back.
+//! drawn; what a cut or a clog meets is lost or held back. A narrow one takes its time over each byte.
 
 use crate::NetConfig;
 use crate::config::MILLION;
+use crate::trace::Loss;
 use crate::world::Packet;
-use std::collections::BTreeMap;
-use stdx::{Instant, NodeId, Prng};
+use std::collections::{BTreeMap, VecDeque};
+use stdx::{Duration, Instant, NodeId, Prng};
 
 /// A node is told of so many of its links: among thousands that gossip, it would cost more than their turns.
 const TOLD: usize = 8;
+/// A narrow link takes no more while it has work for so long, as a server's queue is bounded.
+const LONGEST: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct Link {
@@ -18,7 +21,11 @@ pub(crate) struct Link {
     /// Arrives when the link is released or healed.
     pub(crate) held: Vec<Packet>,
     /// What its sender is told of it.
-    pub(crate) bytes: protocol::Link,
+    bytes: protocol::Link,
+    /// Bytes a second, if it is narrow.
+    rate: Option<u64>,
+    /// Of each message that waits for it: when it has left, and how many bytes were queued before it.
+    leaving: VecDeque<(Instant, u64)>,
     /// When the last message that keeps its order arrives.
     last: Instant,
     /// Numbers what is sent, to notice reordering.
@@ -29,10 +36,37 @@ pub(crate) struct Link {
     prng: Prng,
 }
 
+impl Link {
+    pub(crate) fn narrow(&mut self, rate: u64) {
+        self.rate = Some(rate.max(1));
+    }
+
+    /// How much has left by now.
+    fn carried(&mut self, now: Instant) -> u64 {
+        while self.leaving.pop_front_if(|(at, _)| *at <= now).is_some() {}
+        self.leaving.front().map_or(self.bytes.queued, |(_, before)| *before)
+    }
+
+    /// Takes a message, unless it is full: when it has left.
+    fn queue(&mut self, now: Instant, bytes: u64) -> Option<Instant> {
+        self.carried(now);
+        let free = self.leaving.back().map_or(now, |(at, _)| *at);
+        if free.since(now) > LONGEST {
+            return None;
+        }
+        let left = free + Duration::from_micros(self.rate.map_or(0, |rate| bytes * MILLION / rate));
+        if left > now {
+            self.leaving.push_back((left, self.bytes.queued));
+        }
+        self.bytes.queued += bytes;
+        Some(left)
+    }
+}
+
 /// When the copies of one message arrive.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    Lost,
+    Lost(Loss),
     Once(Instant),
     Twice(Instant, Instant),
 }
@@ -62,6 +96,8 @@ impl Network {
             clogged: false,
             held: Vec::new(),
             bytes: protocol::Link::default(),
+            rate: None,
+            leaving: VecDeque::new(),
             last: Instant(0),
             sent: 0,
             seen: 0,
@@ -69,14 +105,15 @@ impl Network {
         })
     }
 
-    /// How far the links of a node have come. One that is not clogged carries all at once.
+    /// How far the links of a node have come. One that is neither clogged nor narrow carries all at once.
     pub(crate) fn progress(
         &mut self,
         from: usize,
+        now: Instant,
     ) -> impl Iterator<Item = (NodeId, protocol::Link)> {
-        self.links[from].iter_mut().take(TOLD).map(|(to, link)| {
+        self.links[from].iter_mut().take(TOLD).map(move |(to, link)| {
             if !link.clogged {
-                link.bytes.carried = link.bytes.queued;
+                link.bytes.carried = link.carried(now);
             }
             (NodeId(*to as u64 + 1), link.bytes)
         })
@@ -91,12 +128,12 @@ impl Network {
             .for_each(|link| change(&mut link.config));
     }
 
-    /// No link is cut or clogged any more; those that held something back, in order.
+    /// No link is cut, clogged or narrow any more; those that held something back, in order.
     pub(crate) fn open(&mut self) -> Vec<(usize, usize)> {
         let mut held = Vec::new();
         for (from, links) in self.links.iter_mut().enumerate() {
             for (to, link) in links {
-                (link.cut, link.clogged) = (false, false);
+                (link.cut, link.clogged, link.rate) = (false, false, None);
                 if !link.held.is_empty() {
                     held.push((from, *to));
                 }
@@ -106,22 +143,25 @@ impl Network {
     }
 
     /// Numbers a message and draws its fate.
-    pub(crate) fn send(&mut self, from: usize, to: usize, now: Instant) -> (u64, Fate) {
+    pub(crate) fn send(&mut self, from: usize, to: usize, now: Instant, bytes: u64) -> (u64, Fate) {
         assert_ne!(from, to, "self-sends never touch the network");
         let link = self.link(from, to);
-        let prng = &mut link.prng;
         link.sent += 1;
         let chance = |prng: &mut Prng, ppm: u64| ppm > 0 && prng.chance(ppm, MILLION);
-        if chance(prng, link.config.loss_ppm) {
-            return (link.sent, Fate::Lost);
+        if chance(&mut link.prng, link.config.loss_ppm) {
+            return (link.sent, Fate::Lost(Loss::Chance));
         }
-        let mut at = now + link.config.delay.draw(prng);
+        let Some(left) = link.queue(now, bytes) else {
+            return (link.sent, Fate::Lost(Loss::HeldTooMany));
+        };
+        let prng = &mut link.prng;
+        let mut at = left + link.config.delay.draw(prng);
         if !chance(prng, link.config.reorder_ppm) {
             at = at.max(link.last);
             link.last = at;
         }
         if chance(prng, link.config.duplicate_ppm) {
-            let again = now + link.config.delay.draw(prng);
+            let again = left + link.config.delay.draw(prng);
             return (link.sent, Fate::Twice(at, again));
         }
         (link.sent, Fate::Once(at))

@@ -52,7 +52,10 @@ impl Plan {
     pub fn of(seed: u64, options: &Options) -> Plan {
         let draw = crate::bulk::enlarge(Draw::of(seed, options), &mut Prng::new(seed).fork(121));
         let prng = Prng::new(seed).fork(101);
-        let faults = faults(&draw, &prng);
+        let mut faults = faults(&draw, &prng);
+        if options.narrow {
+            faults = schedule::narrowed(faults, draw.setup.world.nodes, &mut prng.fork(10));
+        }
         let mut requests = requests(&draw, &prng);
         if draw.moves {
             // Of fewer replicas none may be lost.

@@ -33,6 +33,7 @@ pub const REQUIRED: &[&str] = &[
     "tombstones",
     "hints",
     "handovers",
+    "backlogs",
 ];
 
 /// Whether a run was one that says something: 200 operations, a third of them overlapping and half answered.

@@ -76,3 +76,30 @@ pub(crate) fn upgrades(nodes: u64, prng: &mut Prng) -> Vec<(Duration, Fault)> {
     }
     all
 }
+
+/// The links to one node carry little, or those from it, or all: from a fraction of what is sent to a few times that.
+pub(crate) fn narrow_links(nodes: u64, prng: &mut Prng) -> Vec<Fault> {
+    let (node, shape, rate) = (prng.range(1, nodes), prng.index(4), 1 << prng.range(12, 17));
+    let links = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
+    links
+        .filter(|(from, to)| from != to && [*to, *to, *from, node][shape] == node)
+        .map(|(from, to)| Fault::NarrowLink(NodeId(from), NodeId(to), rate))
+        .collect()
+}
+
+/// The same faults, amid links that are narrow until the end.
+pub(crate) fn narrowed(
+    faults: Vec<(Duration, Fault)>,
+    nodes: u64,
+    prng: &mut Prng,
+) -> Vec<(Duration, Fault)> {
+    let links = narrow_links(nodes, prng);
+    let narrow = |at| links.iter().map(move |link| (at, link.clone()));
+    let mut all: Vec<_> = narrow(Duration::ZERO).collect();
+    for (at, fault) in faults {
+        let heals = fault == Fault::Heal;
+        all.push((at, fault));
+        all.extend(narrow(at).filter(|_| heals));
+    }
+    all
+}

@@ -165,6 +165,8 @@ pub struct Options {
     pub witness_replica: bool,
     /// Whether an operator has replicas rebuilt; never drawn.
     pub rebuilds: bool,
+    /// Whether links carry little, beside what else goes wrong; never drawn.
+    pub narrow: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -188,6 +190,7 @@ impl Default for Options {
             partitions: None,
             witness_replica: false,
             rebuilds: false,
+            narrow: false,
             pace: None,
             witness: true,
             story: 0,
@@ -207,6 +210,11 @@ impl Options {
             witness_replica: seed.is_multiple_of(4),
             ..Options::default()
         }
+    }
+
+    /// The same worlds, with narrow links and any profile.
+    pub fn narrow(seed: u64) -> Options {
+        Options { profile: None, narrow: true, ..Options::rot(seed) }
     }
 
     /// The same worlds, with logs that are scrubbed.

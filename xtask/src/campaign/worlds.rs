@@ -23,18 +23,21 @@ pub(super) enum Worlds {
     Rot,
     /// Logs are scrubbed, and what is found damaged is written anew.
     Misreads,
+    /// Links carry little.
+    Narrow,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 7] = [
+    const NAMED: [(Worlds, &str); 8] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
         (Worlds::Rebuilds, "--rebuilds"),
         (Worlds::Rot, "--rot"),
         (Worlds::Misreads, "--misreads"),
+        (Worlds::Narrow, "--narrow"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -52,6 +55,9 @@ impl Worlds {
         }
         if self == Worlds::Misreads {
             return Options::misreads(seed);
+        }
+        if self == Worlds::Narrow {
+            return Options::narrow(seed);
         }
         if self == Worlds::Large {
             let workload = if seed % 4 == 3 { Workload::Collections } else { Workload::Bulk };
@@ -92,6 +98,7 @@ impl Worlds {
             Worlds::Misreads => {
                 [&MEMBERS[..], &["segments vacated", "crashes amid vacating"]].concat()
             }
+            Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }
     }

@@ -194,7 +194,9 @@ fn troubles(plan: &Plan, events: &[Event]) -> Vec<Trouble> {
             Fault::Isolate(side) | Fault::OneWay(side, _) | Fault::Bridge { half: side, .. } => {
                 side.iter().map(line).collect()
             }
-            Fault::Clog(from, to) | Fault::SlowLink(from, to, _) => vec![line(*from), line(*to)],
+            Fault::Clog(from, to)
+            | Fault::SlowLink(from, to, _)
+            | Fault::NarrowLink(from, to, _) => vec![line(*from), line(*to)],
             Fault::SlowNode(node, _)
             | Fault::SlowDisk(node, _)
             | Fault::SendOmission(node, _)

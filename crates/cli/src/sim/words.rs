@@ -189,6 +189,7 @@ pub(crate) enum FaultWords {
     Reorder(u64),
     Damage(u64),
     Delay(#[serde(with = "SpreadWords")] Spread),
+    NarrowLink(#[serde(with = "id")] NodeId, #[serde(with = "id")] NodeId, u64),
     SlowLink(
         #[serde(with = "id")] NodeId,
         #[serde(with = "id")] NodeId,

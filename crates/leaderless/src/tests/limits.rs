@@ -100,17 +100,21 @@ fn owner(id: u64, fetch_rate: u64, keys: impl Iterator<Item = (u64, Known)>) -> 
     Leaderless::recover(config, Now::default(), Prng::new(id), keys.map(record))
 }
 
-/// How long an owner that has nothing needs for a hundred thousand bytes of another.
-fn fetching(fetch_rate: u64) -> Duration {
+/// How long an owner that has nothing needs for a hundred thousand bytes of another, if every so many answers are lost.
+fn fetching(fetch_rate: u64, lost: u32) -> Duration {
     const KEYS: u64 = 1_000;
     let core = |id, keys: u64| owner(id, fetch_rate, (1..=keys).map(|nth| (nth, known(nth))));
     let (mut full, mut empty) = (core(1, KEYS), core(2, 0));
     let begun = empty.deadline().expect("it sweeps");
-    let mut now = begun;
+    let (mut now, mut answers) = (begun, 0);
     while empty.keys().count() < KEYS as usize {
         now = now.max(empty.deadline().expect("it goes on"));
         let mut mail = VecDeque::from(hears(&mut empty, now, Input::Deadline));
         while let Some((to, message)) = mail.pop_front() {
+            answers += u32::from(to != OWNER);
+            if to != OWNER && answers % lost == 0 {
+                continue;
+            }
             let (core, from) =
                 if to == OWNER { (&mut full, NodeId(2)) } else { (&mut empty, OWNER) };
             mail.extend(hears(core, now, Input::Message { from, message }));
@@ -123,8 +127,8 @@ fn fetching(fetch_rate: u64) -> Duration {
 
 #[test]
 fn anti_entropy_keeps_to_its_rate() {
-    assert_eq!(fetching(0), Duration::ZERO, "nothing holds it back");
-    let took = fetching(100_000);
+    assert_eq!(fetching(0, u32::MAX), Duration::ZERO, "nothing holds it back");
+    let took = fetching(100_000, u32::MAX);
     let (least, most) = (Duration::from_millis(900), Duration::from_millis(1_200));
     assert!(least <= took && took <= most, "108,000 bytes at 100,000 a second took {took:?}");
 }
@@ -169,4 +173,10 @@ fn a_value_that_takes_longer_than_patience_lasts_is_fetched_and_handed_off() {
     let message = Message::Store { ticket: 1, key: key(1), known: long(), owed: Some(OWNER) };
     hears(&mut helper, Instant(1), Input::Message { from: OWNER, message });
     assert!(gets_through(helper, empty(1), |it| it.counts().hints == 0));
+}
+
+#[test]
+fn a_lost_answer_costs_one_patience_and_not_the_comparison() {
+    let patience = owner(1, 0, core::iter::empty()).config.patience;
+    assert_eq!(fetching(0, 100), 2 * patience);
 }

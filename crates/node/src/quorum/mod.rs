@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | `mod` | the replicas of this node: created, recovered, driven; which of their records the log may forget |
 //! | `served` | the protocols that serve them, as one |
+//! | `backlog` | values wait for a link that is full |
 //! | `beaten` | ATOLL BEATEN: where the latest wins, what has lost |
 //! | `contract` | what of such a contract is served |
 //! | `run` | a batch of commands: what its keys need of the core, and its replies |
@@ -35,6 +36,7 @@
 //! Invariants: a replica exists only by a record; a command is answered once, when the core has answered for each of
 //! its keys.
 
+mod backlog;
 mod beaten;
 mod contract;
 mod epochs;
@@ -121,6 +123,9 @@ pub(crate) struct Quorums {
     pins: BTreeSet<(Position, GroupId)>,
     /// What the cores have said and nobody has handled yet; empty between steps.
     said: VecDeque<(GroupId, Said)>,
+    /// Likewise their messages with values; and those that wait, by link.
+    parcels: VecDeque<backlog::Parcel>,
+    backlogs: BTreeMap<NodeId, backlog::Backlog>,
     /// Batches of commands, by the number of the gateway's request.
     running: BTreeMap<u64, Running>,
     /// Of partitions that are written while their keys are copied.
@@ -399,12 +404,13 @@ impl Node {
 
     /// True if the core needs less of the log than before.
     fn step_quorum(&mut self, now: Now, id: GroupId, word: Word, out: &mut Effects<Node>) -> bool {
-        let Quorums { members, effects, said, .. } = &mut self.quorums;
+        let Quorums { members, effects, said, parcels, .. } = &mut self.quorums;
         let Some(member) = members.get_mut(&id) else { return false };
         let (identity, vouching, logged) = (self.identity, &self.vouching, &mut self.logged);
-        let step = Step { now, identity, vouching, info: &member.info, logged, said };
+        let step = Step { now, identity, vouching, info: &member.info, logged, said, parcels };
         let released = step.take(&mut member.core, word, effects, out);
         self.timers.set(Timer::Quorum(id), member.core.deadline());
+        self.post_parcels(now, out);
         released
     }
 

@@ -1,5 +1,6 @@
 //! The protocols that serve keyspaces over quorums, as one: `leaderless` keeps versions side by side, `abd` registers.
 
+use super::backlog::Parcel;
 use crate::group::Scratch;
 use crate::identity::Vouching;
 use crate::message::{Content, GroupId, Identity, Packet, Record, Replica};
@@ -100,6 +101,14 @@ impl Core {
         }
     }
 
+    /// Whether a client would be helped if `node` stored what has this ticket.
+    pub(super) fn awaits(&self, ticket: u64, node: NodeId) -> bool {
+        match self {
+            Core::Versions(core) => core.awaits(ticket, node),
+            Core::Registers(core) => core.awaits(ticket, node),
+        }
+    }
+
     /// Its deadline has come.
     pub(super) fn due(&self) -> Word {
         match self {
@@ -159,6 +168,7 @@ pub(super) struct Step<'a> {
     pub(super) info: &'a Replica,
     pub(super) logged: &'a mut u64,
     pub(super) said: &'a mut VecDeque<(GroupId, Said)>,
+    pub(super) parcels: &'a mut VecDeque<Parcel>,
 }
 
 impl Step<'_> {
@@ -209,10 +219,16 @@ impl Step<'_> {
         };
         for (stamp, to, message) in drained.sends {
             // A promise says which records it rests on.
-            out.forward(stamp, to, packet(to, message, self.vouching.upto(stamp)));
+            match Parcel::of(self.now.mono, packet(to, message, self.vouching.upto(stamp)), true) {
+                Ok(piece) => self.parcels.push_back(piece),
+                Err(packet) => out.forward(stamp, to, packet),
+            }
         }
         for (to, message) in drained.early_sends {
-            out.send_early(to, packet(to, message, Position(0))); // The core argued for it.
+            match Parcel::of(self.now.mono, packet(to, message, Position(0)), false) {
+                Ok(copy) => self.parcels.push_back(copy),
+                Err(packet) => out.send_early(to, packet), // The core argued for it.
+            }
         }
         assert_eq!(drained.outputs.len(), 0, "outputs are all early (both cores say why)");
         self.said.extend(drained.early_outputs.map(|output| (group, P::said(output))));
@@ -223,17 +239,9 @@ impl Step<'_> {
 impl Word {
     /// Whether it is a message with values that are to be logged here.
     pub(super) fn brings_data(&self) -> bool {
-        use {abd::Message as Registers, leaderless::Message as Versions};
         match self {
-            Word::Versions(Input::Message { message, .. }) => {
-                matches!(message, Versions::Store { .. } | Versions::Fetched { .. })
-            }
-            Word::Registers(Input::Message { message, .. }) => {
-                matches!(
-                    message,
-                    Registers::Store { .. } | Registers::StoreIn { .. } | Registers::Chunk { .. }
-                )
-            }
+            Word::Versions(Input::Message { message, .. }) => message.cargo().is_some(),
+            Word::Registers(Input::Message { message, .. }) => message.cargo().is_some(),
             Word::Versions(_) | Word::Registers(_) => false,
         }
     }

@@ -270,3 +270,93 @@ fn leaders_are_elected_though_two_syncs_outlast_an_election_timeout() {
     }
     assert_eq!(cluster.leaders().len(), 10);
 }
+
+const VERSIONS: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
+const REGISTERS: &str = "CONSISTENCY linearizable REPLICATION abd N=3";
+
+impl Cluster {
+    /// With keyspaces over quorums; both links to the third node are narrow, and the first leads `default`.
+    fn over_quorums(groups: u64, contract: &str) -> Cluster {
+        let mut cluster = Cluster::led_by_first(0, "", 8 << 20);
+        (0..groups).for_each(|it| cluster.run(0, &format!("KEYSPACE CREATE k{it} {contract}")));
+        cluster.run(0, "KEYSPACE LEADER default TO 1");
+        cluster.pass(2_000);
+        cluster.narrow.extend([1, 2].map(|from| ((NodeId(from), NodeId(3)), Narrow::default())));
+        cluster
+    }
+
+    /// How many milliseconds a write takes that succeeds.
+    fn time_of(&mut self, n: usize, line: &str) -> u64 {
+        let began = self.now();
+        self.run(n, line);
+        assert_eq!(String::from_utf8_lossy(&self.last), "+OK\r\n");
+        self.now() - began
+    }
+
+    fn keys_at_third(&self) -> u64 {
+        let versions = self.core(2).quorums().map(|(_, it)| it.counts().keys);
+        let registers = self.core(2).registers().map(|(_, it)| it.registers().count());
+        versions.chain(registers).sum::<usize>() as u64
+    }
+}
+
+#[test]
+fn writes_over_quorums_that_outrun_a_link_hold_up_nothing_else() {
+    for contract in [VERSIONS, REGISTERS] {
+        let mut cluster = Cluster::over_quorums(1, contract);
+        cluster.fill_each(1, 2_500);
+        assert!((1..1_000).contains(&cluster.core(0).parcels_waiting()), "{contract}");
+        assert!(cluster.link().longest / RATE < 200, "{} bytes", cluster.link().longest);
+        assert!(cluster.time_of(2, "SET a 1") < 200 && cluster.time_of(2, "SET k0:a 1") < 400);
+    }
+}
+
+#[test]
+fn a_copy_that_a_client_waits_for_overtakes_the_spare_ones_and_none_is_lost() {
+    for contract in [VERSIONS, REGISTERS] {
+        let mut cluster = Cluster::over_quorums(1, contract);
+        cluster.fill_each(1, 500);
+        cluster.crash(1);
+        assert!(cluster.time_of(0, "SET k0:a 1") < 400, "{contract}");
+        assert!(cluster.core(0).parcels_waiting() > 200, "{contract}");
+        cluster.pass(12_000);
+        assert_eq!((cluster.keys_at_third(), cluster.core(0).parcels_waiting()), (501, 0));
+    }
+}
+
+#[test]
+fn a_copy_that_waits_is_not_repeated() {
+    for contract in [VERSIONS, REGISTERS] {
+        let mut cluster = Cluster::over_quorums(1, contract);
+        cluster.crash(1);
+        let lines: Vec<_> =
+            (0..60).map(|it| format!("SET k0:{it} {}", "v".repeat(4_000))).collect();
+        cluster.ask_all(0, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+        cluster.pass(10_000);
+        assert!(cluster.heard[0].ends_with(&"+OK\r\n".repeat(60)), "{}", cluster.heard[0]);
+        assert!(cluster.link().bulk < 90 * 4_000, "{} bytes", cluster.link().bulk);
+    }
+}
+
+#[test]
+fn many_partitions_over_quorums_catch_up_at_the_speed_of_their_links() {
+    const KEYS: u64 = 10;
+    const DATA: u64 = GROUPS * KEYS * CHUNK as u64;
+    let mut cluster = Cluster::over_quorums(GROUPS, VERSIONS);
+    let links = core::mem::take(&mut cluster.narrow);
+    cluster.crash(2);
+    for i in 0..GROUPS * KEYS {
+        cluster.run(0, &format!("SET k{}:{i} {}", i % GROUPS, "v".repeat(CHUNK)));
+    }
+    cluster.pass(2_000);
+    cluster.narrow = links;
+    cluster.start(2);
+    let began = cluster.now();
+    while cluster.keys_at_third() < GROUPS * KEYS && cluster.now() - began < 100_000 {
+        cluster.pass(100);
+    }
+    let (took, longest) = (cluster.now() - began, cluster.link().longest / RATE);
+    let bulk: u64 = cluster.narrow.values().map(|it| it.bulk).sum();
+    let told = format!("{took} ms, {bulk} of {DATA} bytes, a queue of {longest} ms");
+    assert!(took < DATA / RATE && bulk < DATA * 3 / 2 && longest < 300, "{told}");
+}

@@ -62,6 +62,18 @@ fn takes(world: &mut World<Toys>, from: NodeId, hops: u64) -> Duration {
     ball(world, from, hops).0.expect("it arrives")
 }
 
+#[test]
+fn a_narrow_link_carries_one_message_after_the_other_and_holds_only_so_many() {
+    let mut world = after(&Fault::NarrowLink(N1, N2, 10));
+    let one = takes(&mut world, N1, 1);
+    assert!(one >= LONG && takes(&mut world, N2, 1) < LONG);
+    (0..50).for_each(|_| drop(world.request(N1, Ask::Throw(1))));
+    let (last, arrived) = ball(&mut world, N1, 1);
+    assert!(last > Some(2 * one) && arrived < 50, "{arrived} in {last:?}");
+    world.heal();
+    assert!(takes(&mut world, N1, 1) < LONG);
+}
+
 /// Stores `n` at the first node; answers whether all that happened was said to be stored.
 fn store(world: &mut World<Toys>, n: u64) -> Vec<String> {
     drop(world.request(N1, Ask::Store(n)));

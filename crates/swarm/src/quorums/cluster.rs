@@ -20,6 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub struct Nodes {
     count: u64,
     planted: Planted,
+    chunk_bytes: usize,
     /// Of the one that joins later.
     invitation: Option<Invitation>,
 }
@@ -27,7 +28,7 @@ pub struct Nodes {
 impl Nodes {
     /// So many, and the bug that a test plants, if any.
     pub fn new(count: u64, planted: Planted) -> Nodes {
-        Nodes { count, planted, invitation: None }
+        Nodes { count, planted, chunk_bytes: 4096, invitation: None }
     }
 }
 
@@ -50,7 +51,7 @@ fn config(node: NodeId, of: &Nodes) -> Config {
         rebalance: false,
         snapshot_bytes: 16 << 10,
         transfer_rate: 0,
-        chunk_bytes: 4096,
+        chunk_bytes: of.chunk_bytes,
         default_contract: None,
         misses: (0, 1),
         tables: TablesConfig::default(),
@@ -104,6 +105,9 @@ pub struct Cluster<W> {
     /// The nodes, their disks and their network.
     pub world: World<Nodes>,
     pub(super) prng: Prng,
+    /// Links that carry little while there are faults; how often values were seen to wait for one.
+    narrow: Vec<Fault>,
+    pub(super) backlogs: u64,
     /// One connection on each node, with what it waits for; none is [`Cluster::ask`].
     waits: BTreeMap<(NodeId, ConnId), Option<W>>,
     last: BTreeMap<NodeId, String>,
@@ -117,21 +121,34 @@ pub struct Cluster<W> {
 }
 
 impl<W> Cluster<W> {
-    /// With one keyspace declared. With `faults` network, disks and clocks are as bad as the seed says.
+    /// With one keyspace declared. With `faults` network, disks and clocks are as bad as the seed says; every fifth
+    /// seed has narrow links.
     pub fn new(seed: u64, faults: bool, create: &str, planted: Planted) -> Cluster<W> {
         let mut config = WorldConfig::default();
         if faults {
             config = WorldConfig::rough(&mut Prng::new(seed));
             config.disk.fail_ppm = 0;
         }
-        Cluster::within(seed, config, create, planted)
+        if !faults || seed % 5 != 4 {
+            return Cluster::within(seed, config, create, planted);
+        }
+        // Values are short, and only what is beyond a chunk waits for room.
+        let nodes = Nodes { chunk_bytes: 128, ..Nodes::new(NODES, planted) };
+        let narrow = crate::schedule::narrow_links(NODES, &mut Prng::new(seed).fork(10));
+        Cluster { narrow, ..Cluster::of(seed, config, create, nodes) }
     }
 
     /// In such a world, but for the number of its nodes.
     pub fn within(seed: u64, config: WorldConfig, create: &str, planted: Planted) -> Cluster<W> {
+        Cluster::of(seed, config, create, Nodes::new(NODES, planted))
+    }
+
+    fn of(seed: u64, config: WorldConfig, create: &str, nodes: Nodes) -> Cluster<W> {
         let config = WorldConfig { nodes: NEWCOMER.0, ..config };
         let mut cluster = Cluster {
-            world: World::new(seed, config, Nodes::new(NODES, planted)),
+            world: World::new(seed, config, nodes),
+            narrow: Vec::new(),
+            backlogs: 0,
             prng: Prng::new(seed),
             waits: BTreeMap::new(),
             last: BTreeMap::new(),
@@ -288,6 +305,14 @@ impl<W> Cluster<W> {
             6 => Fault::PowerOff,
             _ => Fault::HealAll,
         };
-        self.world.apply(&fault);
+        self.befall(&fault);
+    }
+
+    /// Carries out a fault. Narrow links stay so.
+    pub(super) fn befall(&mut self, fault: &Fault) {
+        self.world.apply(fault);
+        self.narrow.iter().for_each(|link| self.world.apply(link));
+        let cores = self.world.ids().filter_map(|id| self.world.core(id));
+        self.backlogs += cores.filter(|it| it.parcels_waiting() > 0).count() as u64;
     }
 }

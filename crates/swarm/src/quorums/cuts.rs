@@ -76,7 +76,7 @@ fn trouble<W>(cluster: &mut Cluster<W>, node: NodeId, rounds: u64) {
             cluster.world.apply(&Fault::Crash(node));
             cluster.world.apply(&Fault::Restart(node));
         }
-        _ if cluster.prng.chance(1, 80) => cluster.world.apply(&Fault::HealAll),
+        _ if cluster.prng.chance(1, 80) => cluster.befall(&Fault::HealAll),
         _ => {}
     }
 }

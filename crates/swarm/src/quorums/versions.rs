@@ -482,6 +482,7 @@ pub(super) fn versions(
         ("operations overlapping", overlapping),
         ("partitions", clients.partitions as u64),
         ("handovers", clients.cutter.map_or(0, |cutter| cutter.handovers())),
+        ("backlogs", clients.cluster.backlogs),
         ("scans", clients.scans),
         ("newcomers", u64::from(clients.cluster.world.is_up(NEWCOMER))),
         ("owners replaced", clients.moves),

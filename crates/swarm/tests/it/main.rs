@@ -8,6 +8,7 @@ mod cuts;
 mod evidence;
 mod explore;
 mod mutants;
+mod narrow;
 mod promises;
 mod quorums;
 mod rates;

@@ -1,0 +1,9 @@
+//! Links that carry less than is sent, amid the faults of any profile.
+
+use crate::seeds::hold;
+use swarm::Options;
+
+#[test]
+fn promises_are_kept_behind_narrow_links() {
+    hold(0..24, &["snapshots installed"], Options::narrow);
+}
