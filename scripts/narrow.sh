@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three real nodes; what goes to the third is limited to RATE. For some seconds each, the first is written as fast as
+# Three real nodes; the cable to the third carries RATE each way. For some seconds each, the first is written as fast as
 # it takes it: over Raft, over quorums, and to registers. Meanwhile a client of the third must get all its answers.
 set -euo pipefail
 # shellcheck source=scripts/spaces.sh
@@ -7,10 +7,11 @@ source "$(dirname "$0")/spaces.sh"
 for tool in tc redis-benchmark; do command -v "$tool" >/dev/null || { skip "$0: no $tool"; exit "$status"; }; done
 start_apart left left right
 
-shape() { in_space left tc "$1" add dev cable "${@:2}"; }
-shape qdisc root handle 1: htb default 1
-shape class parent 1: classid 1:1 htb rate "${RATE:-32mbit}" quantum 60000
-shape qdisc parent 1:1 bfifo limit 200000
+for side in left right; do
+    in_space "$side" tc qdisc add dev cable root handle 1: htb default 1
+    in_space "$side" tc class add dev cable parent 1: classid 1:1 htb rate "${RATE:-32mbit}" quantum 60000
+    in_space "$side" tc qdisc add dev cable parent 1:1 bfifo limit 200000
+done
 
 # flood KEYSPACE
 flood() {

@@ -165,24 +165,18 @@ pub enum Message {
 }
 
 impl Message {
-    /// The ticket under which it asks to store something, if it does.
-    pub fn stores(&self) -> Option<u64> {
-        let (Message::Store { ticket, .. } | Message::StoreIn { ticket, .. }) = self else {
-            return None;
-        };
-        Some(*ticket)
-    }
-
-    /// About how many bytes of keys and values it brings for its receiver's log; none if it is not of that kind.
-    pub fn cargo(&self) -> Option<usize> {
+    /// About how many bytes of keys and values it carries, if it reads, writes or fetches them.
+    pub fn cargo(&self) -> usize {
         match self {
+            Message::Query { key, .. } | Message::QueryIn { key, .. } => key.len(),
+            Message::Answer { version, .. } => version.size(),
             Message::Store { key, version, .. } | Message::StoreIn { key, version, .. } => {
-                Some(key.len() + version.size())
+                key.len() + version.size()
             }
             Message::Chunk { registers, .. } => {
-                Some(registers.iter().map(|(key, it)| key.len() + it.size()).sum())
+                registers.iter().map(|(key, it)| key.len() + it.size()).sum()
             }
-            _ => None,
+            _ => 0,
         }
     }
 }

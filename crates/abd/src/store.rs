@@ -55,10 +55,12 @@ impl Abd {
         }
     }
 
-    /// Whether a client has no answer yet that `node` could bring nearer by storing what has this ticket.
+    /// Whether a client has no answer yet that `node` could bring nearer by its own to this ticket.
     pub fn awaits(&self, ticket: u64, node: NodeId) -> bool {
-        let phase = self.operations.get(&ticket).map(|it| &it.phase);
-        matches!(phase, Some(Phase::Store { holders, .. }) if !holders.contains(node))
+        self.operations.get(&ticket).is_some_and(|it| match &it.phase {
+            Phase::Query(heard) => !heard.contains_key(&node),
+            Phase::Store { holders, .. } => !holders.contains(node),
+        })
     }
 
     /// Somebody wants something held here.

@@ -59,7 +59,7 @@ impl Comparison {
     /// How many times the usual patience the open question has: keys may be long, and who is asked for them has
     /// answered before.
     pub(crate) fn patience(&self) -> u32 {
-        if matches!(self.open, Question::Keys(..)) { 4_u32.pow(self.tries) } else { 1 }
+        if matches!(self.open, Question::Keys(..)) { 4 << self.tries } else { 1 }
     }
 }
 

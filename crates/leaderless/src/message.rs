@@ -185,28 +185,21 @@ pub enum Message {
 const RANGE: usize = 8;
 
 /// Of a key and the values that stand.
-pub(crate) fn bytes(key: &Bytes, known: &Known) -> usize {
+pub(crate) fn bytes(key: &[u8], known: &Known) -> usize {
     let values = known.standing.values().flat_map(|it| &it.value);
     key.len() + values.map(|it| it.len()).sum::<usize>()
 }
 
 impl Message {
-    /// The ticket under which it asks to store something, if it does.
-    pub fn stores(&self) -> Option<u64> {
-        let Message::Store { ticket, .. } = self else { return None };
-        Some(*ticket)
-    }
-
-    /// About how many bytes of keys and values it brings for its receiver's log; none if it is not of that kind.
-    pub fn cargo(&self) -> Option<usize> {
+    /// About how many bytes of keys and values it carries, if it reads, writes or fetches them.
+    pub fn cargo(&self) -> usize {
+        let whole = |key, known: &Known| bytes(key, known) + RANGE * known.seen.ranges().count();
         match self {
-            Message::Store { key, known, .. } => {
-                Some(bytes(key, known) + RANGE * known.seen.ranges().count())
-            }
-            Message::Fetched { keys, .. } => {
-                Some(keys.iter().map(|(key, it)| bytes(key, it)).sum())
-            }
-            _ => None,
+            Message::Read { key, .. } => key.len(),
+            Message::Answer { known, .. } => whole(b"".as_slice(), known),
+            Message::Store { key, known, .. } => whole(key, known),
+            Message::Fetched { keys, .. } => keys.iter().map(|(key, it)| bytes(key, it)).sum(),
+            _ => 0,
         }
     }
 }

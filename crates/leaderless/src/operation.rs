@@ -93,13 +93,14 @@ impl Then {
 }
 
 impl Leaderless {
-    /// Whether a client has no answer yet that `node` could bring nearer by storing what has this ticket.
+    /// Whether a client has no answer yet that `node` could bring nearer by its own to this ticket.
     pub fn awaits(&self, ticket: u64, node: NodeId) -> bool {
         match self.operations.get(&ticket).map(|it| &it.task) {
             Some(
                 Task::Spread { acks: have, answered: None, .. }
                 | Task::Repair { holders: have, .. },
             ) => !have.contains(node),
+            Some(Task::Gather { heard, .. }) => !heard.contains_key(&node),
             _ => false,
         }
     }

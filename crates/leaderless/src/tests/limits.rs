@@ -178,5 +178,5 @@ fn a_value_that_takes_longer_than_patience_lasts_is_fetched_and_handed_off() {
 #[test]
 fn a_lost_answer_costs_one_patience_and_not_the_comparison() {
     let patience = owner(1, 0, core::iter::empty()).config.patience;
-    assert_eq!(fetching(0, 100), 2 * patience);
+    assert_eq!(fetching(0, 100), 2 * 4 * patience, "two of 256 answers with keys");
 }

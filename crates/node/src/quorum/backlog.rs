@@ -1,70 +1,36 @@
-//! Values for which a link has no room wait here, not ahead of all else that goes to that node
+//! Parcels for which a link has no room wait here, not ahead of all else that goes to that node
 //! (docs/decisions/2026-12-31-backlog.md). Nothing else would hold them back: a quorum does without the slowest.
 //!
-//! As a [`Meter`] finds room, these go:
+//! Reads and writes each have a [`Lane`]. As its [`Meter`] finds room, these go:
 //!
-//! 1. copies of writes that a client still *awaits* after a heartbeat, without the repetitions that wait beside them;
+//! 1. questions and copies that a client still *awaits* after a heartbeat, without the repetitions that wait with them;
 //! 2. the other copies, in order. Too many *spare* ones are lost together: a clock then has one gap, not thousands;
-//! 3. *pieces* by which a replica catches up, the newest first: who has asked long ago is about to give up. They have
-//!    a share of the link whatever is written.
+//! 3. answers and pieces, the newest first: who has asked long ago has given up, or is about to. These *replies* have a
+//!    share of the lane whatever else waits.
 //!
 //! Nothing here bears on safety: to the cores it is a network that delays, reorders and loses.
 
-use crate::message::{Content, GroupId, Packet};
+use super::parcel::{Kind, Name, Parcel};
 use crate::pacing::Meter;
 use crate::state::Node;
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
-use stdx::{Duration, Instant, NodeId, Now};
+use stdx::{Duration, Instant, Now};
 
 /// In chunks: so much memory the spare copies for one link may take.
 const SPARE: u64 = 256;
-/// About the bytes beside keys and values that a message has on a link, and in memory.
-const FRAME: u64 = 64;
+/// About the bytes that a copy has in memory beyond those on a link.
 const KEPT: u64 = 1 << 10;
-/// In heartbeats: a piece that has waited so long is asked for again, if at all.
+/// In heartbeats: a reply that has waited so long is asked for again, if at all.
 const STALE: u32 = 20;
-/// Behind a piece, copies go first for so many times its bytes.
+/// Behind a reply, other parcels go first for so many times its bytes.
 const SHARE: u64 = 7;
 
-/// The group, the receiver, and the ticket of a copy: of two with one name, one will do.
-type Name = (GroupId, NodeId, Option<u64>);
-
-/// A message with values, on its way to a link.
-#[derive(Clone, Debug)]
-pub(super) struct Parcel {
-    name: Name,
-    bytes: u64,
-    since: Instant,
-    /// Whether it tells of what is stored here, and so leaves behind the records so far.
-    is_piece: bool,
-    packet: Packet,
-}
-
-impl Parcel {
-    /// Gives the packet back if it need not wait for room.
-    #[expect(clippy::result_large_err, reason = "no error, and smaller than the parcel")]
-    pub(super) fn of(since: Instant, packet: Packet, is_piece: bool) -> Result<Parcel, Packet> {
-        let (name, bytes) = match &packet.content {
-            Content::Quorum { group, from, to, message } if from != to => {
-                ((*group, *to, message.stores()), message.cargo())
-            }
-            Content::Register { group, from, to, message } if from != to => {
-                ((*group, *to, message.stores()), message.cargo())
-            }
-            _ => return Err(packet),
-        };
-        let Some(bytes) = bytes else { return Err(packet) };
-        Ok(Parcel { name, bytes: bytes as u64 + FRAME, since, is_piece, packet })
-    }
-
-    fn send(self, meter: &mut Meter, out: &mut Effects<Node>) {
-        meter.let_go(self.bytes);
-        match self.is_piece {
-            true => out.send(self.name.1, self.packet),
-            false => out.send_early(self.name.1, self.packet), // The core argued for it.
-        }
-    }
+/// A read does not wait behind what a replica catches up by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    Reads,
+    Writes,
 }
 
 /// Parcels in the order in which they came, one of each name.
@@ -98,23 +64,26 @@ impl Line {
     }
 }
 
-/// What waits for one link.
+/// What waits in one lane of a link.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backlog {
     meter: Meter,
-    /// Copies of which it is too early to say whether the other replicas will do.
+    /// Those of which it is too early to say whether the other replicas will do.
     fresh: VecDeque<Parcel>,
     awaited: Line,
     spare: VecDeque<Parcel>,
     spare_memory: u64,
-    pieces: Line,
-    /// So many bytes of copies go before the next piece.
+    replies: Line,
+    /// So many bytes of the others go before the next reply.
     owed: u64,
 }
 
 impl Backlog {
     fn len(&self) -> usize {
-        self.fresh.len() + self.awaited.parcels.len() + self.spare.len() + self.pieces.parcels.len()
+        self.fresh.len()
+            + self.awaited.parcels.len()
+            + self.spare.len()
+            + self.replies.parcels.len()
     }
 
     /// Moves on what has had its time. Afterwards the first of the awaited is awaited.
@@ -134,10 +103,13 @@ impl Backlog {
                 self.awaited.push(parcel);
             }
         }
-        while self.pieces.oldest_if(|it| now.since(it.since) >= heartbeat * STALE).is_some() {}
+        while self.replies.oldest_if(|it| now.since(it.since) >= heartbeat * STALE).is_some() {}
     }
 
     fn set_aside(&mut self, parcel: Parcel, most: u64) {
+        if parcel.name.kind == Kind::Question {
+            return;
+        }
         if self.spare_memory >= most {
             (self.spare, self.spare_memory) = (VecDeque::new(), 0);
         }
@@ -146,15 +118,15 @@ impl Backlog {
     }
 
     fn next(&mut self) -> Option<Parcel> {
-        let is_piece_due = self.owed == 0 && !self.pieces.parcels.is_empty();
-        if !is_piece_due && let Some(copy) = self.next_copy() {
-            self.owed = self.owed.saturating_sub(copy.bytes);
-            return Some(copy);
+        let is_reply_due = self.owed == 0 && !self.replies.parcels.is_empty();
+        if !is_reply_due && let Some(request) = self.next_request() {
+            self.owed = self.owed.saturating_sub(request.bytes);
+            return Some(request);
         }
-        self.pieces.newest().inspect(|piece| self.owed = piece.bytes * SHARE)
+        self.replies.newest().inspect(|it| self.owed = it.bytes * SHARE)
     }
 
-    fn next_copy(&mut self) -> Option<Parcel> {
+    fn next_request(&mut self) -> Option<Parcel> {
         self.awaited
             .oldest_if(|_| true)
             .or_else(|| self.spare.pop_front().inspect(|it| self.spare_memory -= it.bytes + KEPT))
@@ -166,15 +138,20 @@ impl Node {
     /// Sends what a core has just said, or keeps it until its link has room.
     pub(super) fn post_parcels(&mut self, now: Now, out: &mut Effects<Node>) {
         while let Some(parcel) = self.quorums.parcels.pop_front() {
-            let hop = self.via(parcel.name.1).unwrap_or(parcel.name.1);
-            let backlog = self.quorums.backlogs.entry(hop).or_default();
+            let Name { to, kind, .. } = parcel.name;
+            let hop = self.via(to).unwrap_or(to);
+            let lane = match kind {
+                Kind::Question | Kind::Answer => Lane::Reads,
+                Kind::Copy | Kind::Piece => Lane::Writes,
+            };
+            let backlog = self.quorums.backlogs.entry((hop, lane)).or_default();
             if backlog.len() == 0 && backlog.meter.has_room(now.mono, out.link(hop), &self.config) {
                 parcel.send(&mut backlog.meter, out);
                 continue;
             }
-            match parcel.is_piece {
-                true => backlog.pieces.push(parcel),
-                false => backlog.fresh.push_back(parcel),
+            match kind {
+                Kind::Answer | Kind::Piece => backlog.replies.push(parcel),
+                Kind::Question | Kind::Copy => backlog.fresh.push_back(parcel),
             }
         }
     }
@@ -184,10 +161,10 @@ impl Node {
         let (members, config) = (&self.quorums.members, &self.config);
         let limits = (config.heartbeat, SPARE * config.chunk_bytes as u64);
         let is_awaited = |parcel: &Parcel| {
-            let (group, to, ticket) = parcel.name;
-            members.get(&group).zip(ticket).is_some_and(|(it, ticket)| it.core.awaits(ticket, to))
+            let Name { group, to, ticket, .. } = parcel.name;
+            members.get(&group).is_some_and(|it| it.core.awaits(ticket, to))
         };
-        for (hop, backlog) in &mut self.quorums.backlogs {
+        for ((hop, _), backlog) in &mut self.quorums.backlogs {
             while backlog.len() > 0 {
                 backlog.sort(now.mono, limits, is_awaited);
                 let has_room = backlog.meter.has_room(now.mono, out.link(*hop), config);

@@ -64,6 +64,9 @@ pub(super) struct Handing {
     passed: u64,
     /// So many times longer a piece may take before it is asked for or sent again: the last one was large.
     slowness: u32,
+    /// How long the last piece took to be given, and to be taken. Copies would fill a link that is narrow.
+    given_in: Duration,
+    taken_in: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -261,10 +264,14 @@ impl Node {
         question: &Question,
     ) {
         let ticket = self.rng.next_u64();
+        let after = |took: Duration| {
+            (2 * took).min(self.config.request_timeout).max(AGAIN * it.slowness.max(1))
+        };
         let pause = match question {
             Question::Drain | Question::Sweep(_) => SOON,
             Question::Forget(_) => AGAIN,
-            Question::Give(_) | Question::Take { .. } => AGAIN * it.slowness.max(1),
+            Question::Give(_) => after(it.given_in),
+            Question::Take { .. } => after(it.taken_in),
         };
         let open = |node| (node, Open { ticket, question: question.clone(), due: now.mono, pause });
         it.asked = now.mono;
@@ -289,6 +296,7 @@ impl Node {
                 self.open_question(now, &mut it, vec![from], &Question::Forget(given.next));
             }
             (Question::Give(_), Some(given)) => self.pass_on(now, (&name, from), given, &mut it),
+            (Question::Take { .. }, _) => it.taken_in = now.mono.since(it.asked),
             _ => {}
         }
         self.quorums.handing.insert(name, it);
@@ -305,7 +313,7 @@ impl Node {
                 self.catalog().get(name).map_or(1, |it| it.contract.replication.replicas());
             self.sent(now, bytes as usize * usize::from(takers));
         }
-        cursor.0 = next;
+        (cursor.0, it.given_in) = (next, now.mono.since(it.asked));
         it.slowness = (bytes as usize / self.config.chunk_bytes).min(STEPS) as u32 / 2;
         if !last {
             it.steps.push_front(Step::Copy(from));

@@ -5,7 +5,7 @@
 //! | --- | --- |
 //! | `mod` | the replicas of this node: created, recovered, driven; which of their records the log may forget |
 //! | `served` | the protocols that serve them, as one |
-//! | `backlog` | values wait for a link that is full |
+//! | `parcel`, `backlog` | the messages that can fill a link; how they wait for it |
 //! | `beaten` | ATOLL BEATEN: where the latest wins, what has lost |
 //! | `contract` | what of such a contract is served |
 //! | `run` | a batch of commands: what its keys need of the core, and its replies |
@@ -47,6 +47,7 @@ mod memory;
 mod numbers;
 mod offer;
 mod owners;
+mod parcel;
 mod plan;
 mod register;
 mod run;
@@ -123,9 +124,9 @@ pub(crate) struct Quorums {
     pins: BTreeSet<(Position, GroupId)>,
     /// What the cores have said and nobody has handled yet; empty between steps.
     said: VecDeque<(GroupId, Said)>,
-    /// Likewise their messages with values; and those that wait, by link.
-    parcels: VecDeque<backlog::Parcel>,
-    backlogs: BTreeMap<NodeId, backlog::Backlog>,
+    /// Likewise their parcels; and those that wait, by link.
+    parcels: VecDeque<parcel::Parcel>,
+    backlogs: BTreeMap<(NodeId, backlog::Lane), backlog::Backlog>,
     /// Batches of commands, by the number of the gateway's request.
     running: BTreeMap<u64, Running>,
     /// Of partitions that are written while their keys are copied.

@@ -1,6 +1,6 @@
 //! The protocols that serve keyspaces over quorums, as one: `leaderless` keeps versions side by side, `abd` registers.
 
-use super::backlog::Parcel;
+use super::parcel::Parcel;
 use crate::group::Scratch;
 use crate::identity::Vouching;
 use crate::message::{Content, GroupId, Identity, Packet, Record, Replica};
@@ -101,7 +101,7 @@ impl Core {
         }
     }
 
-    /// Whether a client would be helped if `node` stored what has this ticket.
+    /// Whether a client waits for what `node` says to this ticket.
     pub(super) fn awaits(&self, ticket: u64, node: NodeId) -> bool {
         match self {
             Core::Versions(core) => core.awaits(ticket, node),
@@ -219,14 +219,14 @@ impl Step<'_> {
         };
         for (stamp, to, message) in drained.sends {
             // A promise says which records it rests on.
-            match Parcel::of(self.now.mono, packet(to, message, self.vouching.upto(stamp)), true) {
-                Ok(piece) => self.parcels.push_back(piece),
+            match Parcel::of(self.now.mono, packet(to, message, self.vouching.upto(stamp)), false) {
+                Ok(parcel) => self.parcels.push_back(parcel),
                 Err(packet) => out.forward(stamp, to, packet),
             }
         }
         for (to, message) in drained.early_sends {
-            match Parcel::of(self.now.mono, packet(to, message, Position(0)), false) {
-                Ok(copy) => self.parcels.push_back(copy),
+            match Parcel::of(self.now.mono, packet(to, message, Position(0)), true) {
+                Ok(parcel) => self.parcels.push_back(parcel),
                 Err(packet) => out.send_early(to, packet), // The core argued for it.
             }
         }
@@ -239,9 +239,17 @@ impl Step<'_> {
 impl Word {
     /// Whether it is a message with values that are to be logged here.
     pub(super) fn brings_data(&self) -> bool {
+        use {abd::Message as Registers, leaderless::Message as Versions};
         match self {
-            Word::Versions(Input::Message { message, .. }) => message.cargo().is_some(),
-            Word::Registers(Input::Message { message, .. }) => message.cargo().is_some(),
+            Word::Versions(Input::Message { message, .. }) => {
+                matches!(message, Versions::Store { .. } | Versions::Fetched { .. })
+            }
+            Word::Registers(Input::Message { message, .. }) => {
+                matches!(
+                    message,
+                    Registers::Store { .. } | Registers::StoreIn { .. } | Registers::Chunk { .. }
+                )
+            }
             Word::Versions(_) | Word::Registers(_) => false,
         }
     }

@@ -360,3 +360,44 @@ fn many_partitions_over_quorums_catch_up_at_the_speed_of_their_links() {
     let told = format!("{took} ms, {bulk} of {DATA} bytes, a queue of {longest} ms");
     assert!(took < DATA / RATE && bulk < DATA * 3 / 2 && longest < 300, "{told}");
 }
+
+/// By the questions to the third node, or by its answers.
+#[test]
+fn reads_over_quorums_that_outrun_a_link_hold_up_nothing_else() {
+    for (contract, link) in [(REGISTERS, (1, 3)), (REGISTERS, (3, 1)), (VERSIONS, (3, 1))] {
+        let mut cluster = Cluster::over_quorums(1, contract);
+        cluster.narrow.clear();
+        cluster.fill_each(1, 60);
+        cluster.narrow.insert((NodeId(link.0), NodeId(link.1)), Narrow::default());
+        let keys: Vec<_> = (0..60).map(|it| format!("k0:{it}")).collect();
+        (0..150).for_each(|_| cluster.run(0, &format!("EXISTS {}", keys.join(" "))));
+        let longest = cluster.narrow.values().map(|it| it.longest / RATE).max();
+        assert!(longest < Some(200), "{contract} {link:?}: {longest:?} ms");
+        assert!(cluster.time_of(2, "SET a 1") < 200);
+        cluster.pass(1_500);
+        assert!((0..3).all(|n| cluster.core(n).parcels_waiting() == 0), "{contract} {link:?}");
+    }
+}
+
+#[test]
+fn a_split_over_quorums_does_not_repeat_pieces_that_take_long() {
+    let election = (Duration::from_secs(2), Duration::from_secs(4));
+    for (contract, givers) in [(VERSIONS, 1), (REGISTERS, 2)] {
+        let mut cluster = Cluster::new(3, move |n| Config {
+            chunk_bytes: 6 * CHUNK,
+            election,
+            ..planted(Planted::NONE)(n)
+        });
+        cluster.pass(10_000);
+        cluster.run(0, &format!("KEYSPACE CREATE k0 {contract} PARTITION BY range"));
+        cluster.fill_each(1, 500);
+        // All of them, or there would be a way around.
+        let links = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
+        cluster.narrow.extend(links.map(|(a, b)| ((NodeId(a), NodeId(b)), Narrow::default())));
+        cluster.time_of(0, "KEYSPACE SPLIT k0 AT 0");
+        cluster.pass(60_000);
+        let bulk = cluster.narrow.values().map(|it| it.bulk).max().unwrap();
+        assert!((200..240).contains(&(bulk / givers / 10_000)), "{contract}: {bulk} bytes");
+        assert_eq!(cluster.core(0).catalog().reshards().count(), 0);
+    }
+}
