@@ -227,7 +227,7 @@ impl Abd {
     }
 
     /// All registers that were ever written, deleted ones included.
-    pub fn registers(&self) -> impl Iterator<Item = (&Bytes, &Version)> {
+    pub fn registers(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
         self.table.iter()
     }
 

@@ -51,7 +51,7 @@ impl Table {
         self.registers.get(key).map(|held| held.version.clone()).unwrap_or_default()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Bytes, &Version)> {
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
         self.registers.iter().map(|(key, held)| (key, &held.version))
     }
 

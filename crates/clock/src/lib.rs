@@ -10,7 +10,7 @@
 //!
 //! [`Dots`] (`dots`) is a set of events in ranges: what somebody has seen, gaps included. [`Siblings`] (`siblings`) are
 //! the versions of a value that nobody has replaced, beside what is known to have happened to it; all copies that have
-//! heard of the same writes hold the same siblings.
+//! heard of the same writes hold the same siblings, each [`ByDot`] (`by_dot`).
 //!
 //! Every clock compares by [`Causal::order`]. Laws, as tests: comparing backwards gives the opposite; what comes
 //! before is transitive; merging is commutative, associative and idempotent, and never forgets.
@@ -20,6 +20,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod by_dot;
 mod dots;
 mod dotted;
 mod hybrid;
@@ -31,6 +32,7 @@ mod vector;
 #[cfg(test)]
 mod tests;
 
+pub use by_dot::ByDot;
 pub use dots::{Dot, Dots};
 pub use dotted::Dotted;
 pub use hybrid::{Ahead, Hybrid};

@@ -1,7 +1,6 @@
 //! The versions of one value that nobody has replaced.
 
-use crate::{Dot, Dots};
-use alloc::collections::BTreeMap;
+use crate::{ByDot, Dot, Dots};
 use alloc::vec::Vec;
 use wire::{Reader, Wire, WireError};
 
@@ -12,14 +11,14 @@ use wire::{Reader, Wire, WireError};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Siblings<T> {
     /// Those that stand.
-    pub standing: BTreeMap<Dot, T>,
+    pub standing: ByDot<T>,
     /// What is known to have happened. Events of other values may be in it: they change nothing here.
     pub seen: Dots,
 }
 
 impl<T> Default for Siblings<T> {
     fn default() -> Siblings<T> {
-        Siblings { standing: BTreeMap::new(), seen: Dots::default() }
+        Siblings { standing: ByDot::default(), seen: Dots::default() }
     }
 }
 
@@ -28,7 +27,7 @@ impl<T: Clone> Siblings<T> {
     pub fn write(dot: Dot, value: T, past: &Dots) -> Siblings<T> {
         let mut seen = past.clone();
         seen.insert(dot);
-        Siblings { standing: BTreeMap::from([(dot, value)]), seen }
+        Siblings { standing: ByDot::one(dot, value), seen }
     }
 
     /// Takes over what `other` knows.
@@ -41,7 +40,7 @@ impl<T: Clone> Siblings<T> {
     pub fn merge_knowing(&mut self, known: &Dots, other: &Siblings<T>) {
         let Siblings { standing, seen } = other;
         self.standing.retain(|dot, _| standing.contains_key(dot) || !seen.contains(*dot));
-        for (dot, value) in standing {
+        for (dot, value) in standing.iter() {
             if !self.seen.contains(*dot) && !known.contains(*dot) {
                 self.standing.insert(*dot, value.clone());
             }

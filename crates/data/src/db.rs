@@ -153,7 +153,7 @@ impl Db {
 
     /// About how many bytes of entries are in memory.
     pub fn in_memory(&self) -> u64 {
-        self.table.in_memory()
+        self.table.in_memory(self.expiries.len())
     }
 
     /// From now on, or no more, it is noted what happens to keys ([`Db::take_events`]).

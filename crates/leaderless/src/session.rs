@@ -68,7 +68,7 @@ impl Session {
     /// It has read a key. What stands is enough, since whoever has seen that knows what it replaced; but if nothing
     /// does, only all that was seen says so.
     pub fn read(&mut self, known: &Known) {
-        for (dot, version) in &known.standing {
+        for (dot, version) in known.standing.iter() {
             self.read.insert(*dot);
             self.before.merge(&version.after);
         }

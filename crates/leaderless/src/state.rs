@@ -53,7 +53,7 @@ pub struct Leaderless {
     pub(crate) tickets: u64,
     pub(crate) log: Log,
     pub(crate) rng: Prng,
-    /// The key written last: what `check` looks at.
+    /// The key that this step wrote last: what `check` looks at.
     pub(crate) touched: Option<Place>,
     pub(crate) ignored: Option<Ignored>,
     pub(crate) steps: u64,
@@ -195,7 +195,7 @@ impl Leaderless {
         assert_eq!(sweeps, self.timers.get(Timer::Sweep).is_some(), "it sweeps, or it does not");
         assert!(self.sweep.comparison.is_none() || sweeps, "a comparison outside of a sweep");
         if let Some(place) = &self.touched {
-            self.table.check(place);
+            self.table.check(place, self.table.held(place));
         }
         if self.steps.is_multiple_of(DEEP_EVERY) {
             if self.hints.len() <= DEEP {
@@ -203,7 +203,7 @@ impl Leaderless {
             }
             let from = Prng::new(self.steps).next_u64();
             let keys = self.table.between(from, u64::MAX).chain(self.table.between(0, from));
-            keys.take(DEEP).for_each(|(place, _)| self.table.check(place));
+            keys.take(DEEP).for_each(|(place, held)| self.table.check(place, Some(held)));
         }
     }
 }

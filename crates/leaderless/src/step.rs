@@ -26,6 +26,7 @@ impl Protocol for Leaderless {
 
     fn step(&mut self, now: Now, input: Input<Leaderless>, out: &mut Effects<Leaderless>) {
         self.steps += 1;
+        self.touched = None;
         let (before, tickets) = (out.reached(), self.tickets);
         let handled = match input {
             Input::Message { from, message } => self.on_message(now, from, message, out),

@@ -108,7 +108,7 @@ impl Table {
         if after == before {
             return false;
         }
-        self.put(place, after);
+        self.put(place, &after);
         true
     }
 
@@ -132,7 +132,7 @@ impl Table {
         at: Position,
     ) -> Option<Position> {
         self.see(&mut known);
-        self.put(place, known);
+        self.put(place, &known);
         self.wrote(place, at)
     }
 
@@ -144,11 +144,11 @@ impl Table {
     }
 
     /// Sets what is kept with a key.
-    fn put(&mut self, place: &Place, known: Known) {
+    fn put(&mut self, place: &Place, known: &Known) {
         let seen = known.standing.keys().all(|dot| self.clock.contains(*dot));
         assert!(seen, "it stands, and the clock has not seen it");
         let held = self.keys.entry(place.clone()).or_default();
-        self.tree.change(place.0, sum(&held.known), sum(&known));
+        self.tree.change(place.0, sum(&held.known), sum(known));
         for expires in held.known.standing.values().filter_map(|version| version.expires) {
             self.due.remove(&(expires, place.clone()));
         }
@@ -157,7 +157,7 @@ impl Table {
         self.due.extend(living.filter_map(|v| v.expires).map(|at| (at, place.clone())));
         note(&mut self.graves, place, known.standing.values().any(dead));
         note(&mut self.unsettled, place, !known.seen.is_empty());
-        held.known = known;
+        held.known = known.clone(); // Without the room that merging has left in it.
     }
 
     /// Removes a key of which nothing is worth keeping, and says where its newest record stands.
@@ -181,7 +181,7 @@ impl Table {
         known.seen.shed(&self.clock);
         let done = known.seen.is_empty();
         if done {
-            self.put(&place, known);
+            self.put(&place, &known);
         }
         done.then_some(place)
     }
@@ -197,7 +197,7 @@ impl Table {
         for version in known.standing.values_mut().filter(|v| v.expires.is_some_and(|e| e <= at)) {
             (version.value, version.expires) = (None, None);
         }
-        self.put(&place, known);
+        self.put(&place, &known);
         true
     }
 
@@ -228,13 +228,13 @@ impl Table {
         let Some(newest) = stamps.max() else { return false };
         let beaten = |stamp: Hybrid| horizon.is_some() && stamp < newest;
         known.standing.retain(|dot, version| !over(*dot, version) && !beaten(version.stamp));
-        self.put(place, known);
+        self.put(place, &known);
         true
     }
 
     /// What must hold for a key whatever happened.
-    pub(crate) fn check(&self, place: &Place) {
-        let Some(held) = self.keys.get(place) else {
+    pub(crate) fn check(&self, place: &Place, held: Option<&Held>) {
+        let Some(held) = held else {
             assert!(!self.graves.contains(place), "a grave of nothing");
             assert!(!self.unsettled.contains(place), "unsettled, and not there");
             return;

@@ -64,10 +64,10 @@ fn dotted_version_vectors_keep_what_vectors_lose() {
     assert_eq!(copy.standing.len(), 2);
     copy.merge(&Siblings::write(third.dot, "third", &third.past));
     let stands = BTreeMap::from([(second.dot, "second"), (third.dot, "third")]);
-    assert_eq!(copy.standing, stands);
+    assert!(copy.standing.iter().eq(&stands));
     // What was replaced does not come back, however late it comes.
     copy.merge(&Siblings::write(first.dot, "first", &nothing));
-    assert_eq!(copy.standing, stands);
+    assert!(copy.standing.iter().eq(&stands));
 }
 
 #[test]

@@ -135,7 +135,7 @@ impl Shop {
             let (context, saw) = match output {
                 Output::Written { context, dot, .. } => (context, BTreeSet::from([dot])),
                 Output::Read { context, known, .. } => {
-                    (context, known.standing.into_keys().collect())
+                    (context, known.standing.keys().copied().collect())
                 }
                 other => panic!("{other:?}"),
             };

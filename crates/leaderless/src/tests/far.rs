@@ -142,7 +142,7 @@ fn what_no_clock_shows_is_found_amid_writes() {
         let mut far = Far::new(150, Planted::NONE);
         let (dot, key) = (clock::Dot { node: NodeId(9), count: 1 }, key(u64::MAX - nth));
         far.cores[1].table.clock.insert(dot);
-        let (_, version) = super::limits::known(1).standing.pop_first().expect("one");
+        let (_, version) = super::limits::known(1).standing.pop_last().expect("one");
         let known = crate::Known::write(dot, version, &Default::default());
         let message = Message::Store { ticket: 0, key: key.clone(), known, owed: None };
         far.step(NodeId(1), Input::Message { from: NodeId(3), message });

@@ -86,7 +86,7 @@ impl Story {
         for owner in (1..=3).map(NodeId) {
             let known = self.world.core(owner).expect("it is up").look(&b"k".as_slice().into());
             let values: Vec<Option<Bytes>> =
-                known.standing.into_values().map(|v| v.value).collect();
+                known.standing.values().map(|v| v.value.clone()).collect();
             assert_eq!(values, [Some(value.into())], "{owner} lacks what was acknowledged");
         }
     }

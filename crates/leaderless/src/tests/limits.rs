@@ -18,7 +18,10 @@ pub(super) fn known(count: u64) -> Known {
     let value = Some([7; 100].as_slice().into());
     let (stamp, after) = (Hybrid::default(), Dots::default());
     let version = Version { value, expires: None, stamp, after };
-    Known { standing: [(Dot { node: OWNER, count }, version)].into(), seen: Dots::default() }
+    Known {
+        standing: clock::ByDot::one(Dot { node: OWNER, count }, version),
+        seen: Dots::default(),
+    }
 }
 
 /// What it says in return, all durable.

@@ -172,7 +172,8 @@ impl Past {
         let missed = self.met.iter().find(|dot| !known.seen.contains(**dot));
         assert!(missed.is_none(), "a session misses {missed:?}, which it had met: {known:?}");
         // A tombstone that was forgotten may be back after a restart: nobody sees it.
-        let shown = |dot: &&Dot| known.standing.get(dot).is_some_and(|v| v.value.is_some());
+        let shown =
+            |dot: &&Dot| known.standing.contains_key(dot) && known.standing[dot].value.is_some();
         let back = self.gone.iter().find(shown);
         assert!(back.is_none(), "a session meets {back:?} again, which had been replaced");
     }

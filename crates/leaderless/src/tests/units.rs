@@ -139,7 +139,7 @@ fn nonsense(prng: &mut Prng) -> Message {
     let (expires, after) = (Some(WallClock(some)), clock.clone());
     let version = Version { value: None, expires, stamp, after };
     let dot = Dot { node: NodeId(prng.range(1, 3)), count: some };
-    let known = Known { standing: [(dot, version)].into(), seen: clock.clone() };
+    let known = Known { standing: clock::ByDot::one(dot, version), seen: clock.clone() };
     let (part, settled) = (Part { depth: some, prefix: some }, some);
     match prng.below(11) {
         0 => Message::Read { ticket, key },
@@ -191,7 +191,7 @@ fn moved(keys: u64) -> usize {
         let value = Some([value as u8; 100].as_slice().into());
         let (stamp, after) = (Hybrid::default(), Dots::default());
         let version = Version { value, expires: None, stamp, after };
-        let known = Known { standing: [(dot, version)].into(), seen: Dots::default() };
+        let known = Known { standing: clock::ByDot::one(dot, version), seen: Dots::default() };
         (Position(dot.count), Record::Key { key: number.to_le_bytes().as_slice().into(), known })
     };
     let core = |id, changed: u64| {

@@ -335,7 +335,7 @@ impl Trial {
         let known = core.look(&key);
         let after = self.sessions[client].past(Guarantees::ALL);
         let knows = owner && known.seen.covers(&after);
-        let here: Vec<Dot> = known.standing.into_keys().collect();
+        let here: Vec<Dot> = known.standing.keys().copied().collect();
         // Without faults, nobody writes who has not seen the newest.
         let fresh = |saw: &Vec<Dot>| self.faults || owner && *saw == here;
         let saw = read.filter(fresh).filter(|_| self.prng.chance(2, 3));
@@ -397,7 +397,7 @@ impl Trial {
                     let repair = matches!(message, Message::Store { ticket: 0, .. });
                     self.seen.repairs += u64::from(repair);
                     if let Message::Store { known, .. } = &message {
-                        for (dot, version) in &known.standing {
+                        for (dot, version) in known.standing.iter() {
                             let made = (*dot, version.stamp);
                             self.truth.exists(number_of(version), made, false);
                         }
@@ -421,7 +421,7 @@ impl Trial {
             }
             Record::Clock { .. } | Record::Left { .. } => return,
         };
-        for (dot, version) in &known.standing {
+        for (dot, version) in known.standing.iter() {
             self.truth.exists(number_of(version), (*dot, version.stamp), true);
             self.seen.tombstones += u64::from(version.value.is_none());
         }

@@ -13,7 +13,7 @@ impl Node {
         for id in &gone {
             let member = self.quorums.remove(*id).expect("just seen");
             self.timers.set(Timer::Quorum(*id), None);
-            self.used -= member.weight;
+            self.used -= member.memory;
             self.moves.gone.insert(*id, member.info.replica);
             let keyspace = member.info.keyspace.name;
             Node::event(out, Event::ReplicaDeleted { keyspace });

@@ -3,16 +3,33 @@
 //! Nobody decides for all replicas, so whoever coordinates refuses what adds if any owner has said that it is full.
 //! That is heard now and then: a ceiling may be passed by what is written meanwhile.
 
+use super::served::Core;
 use crate::message::GroupId;
 use crate::state::Node;
 
+/// Bytes that a key takes in memory beyond its record: its place in the table, and in the index of the log.
+const OF_VERSIONS: u64 = 350;
+const OF_REGISTER: u64 = 190;
+
+impl Core {
+    /// About how many bytes it keeps in memory.
+    fn memory(&self) -> u64 {
+        let (keys, each) = match self {
+            Core::Versions(core) => (core.counts().keys + core.counts().hints, OF_VERSIONS),
+            Core::Registers(core) => (core.registers().len(), OF_REGISTER),
+        };
+        self.log_weight() + keys as u64 * each
+    }
+}
+
 impl Node {
-    /// Counts what a replica keeps: about as much as it needs of the log.
+    /// Counts what a replica keeps, in the log and in memory.
     pub(super) fn weigh_quorum(&mut self, id: GroupId) {
         let Some(member) = self.quorums.members.get_mut(&id) else { return };
         let before = core::mem::replace(&mut member.weight, member.core.log_weight());
-        self.used = self.used - before + member.weight;
         self.quorums.weight = self.quorums.weight - before + member.weight;
+        let before = core::mem::replace(&mut member.memory, member.core.memory());
+        self.used = self.used - before + member.memory;
     }
 
     /// What was counted of a replica; none if it is not here.

@@ -98,8 +98,9 @@ pub(crate) struct Member {
     pub(crate) core: Core,
     /// The oldest record that it needs.
     pinned: Option<Position>,
-    /// About how many bytes it keeps in memory.
+    /// About how many bytes it needs of the log, and keeps in memory.
     weight: u64,
+    memory: u64,
     /// What clients of this node ask of it.
     pub(crate) heat: Heat,
     /// What they ask, and other replicas.
@@ -350,6 +351,7 @@ impl Node {
             core,
             pinned: None,
             weight: 0,
+            memory: 0,
             heat,
             load,
             swept_for: 0,

@@ -393,3 +393,23 @@ fn what_is_kept_counts_towards_the_ceiling_of_memory() {
     trio.converge();
     assert_eq!(trio.run(0, 1, &["SET cart:0 again"]), "+OK", "there is room again");
 }
+
+#[test]
+fn short_keys_count_for_what_they_take_in_memory_until_they_are_dropped() {
+    for (create, least) in [
+        (CART, 400),
+        ("KEYSPACE CREATE cart REPLICATION abd N=3", 200),
+        ("KEYSPACE CREATE cart", 150),
+    ] {
+        let mut trio = Trio::with(1 << 20, config);
+        trio.turns(1_500);
+        let used = |trio: &Trio| trio.nodes[0].0.core().used;
+        let before = used(&trio);
+        assert_eq!(trio.run(0, 1, &[create]), "+OK");
+        (0..50).for_each(|i| assert_eq!(trio.run(0, 1, &[&format!("SET cart:{i} v")]), "+OK"));
+        assert!(used(&trio) > before + 50 * least, "{create}: {}", used(&trio));
+        assert_eq!(trio.run(0, 1, &["KEYSPACE DROP cart"]), "+OK");
+        trio.turns(3_000);
+        assert_eq!(used(&trio), before);
+    }
+}
