@@ -51,7 +51,8 @@ pub enum Fault {
     Delay(Spread),
     /// What the first sends the second takes this long, until healed.
     SlowLink(NodeId, NodeId, Spread),
-    /// From the first to the second go so many bytes a second, one message after the other, until healed.
+    /// From the first to the second go so many bytes a second, one message after the other, until healed. What
+    /// waits by then keeps its time.
     NarrowLink(NodeId, NodeId, u64),
     /// The node's disk takes this long to sync, until healed.
     SlowDisk(NodeId, Spread),

@@ -3,10 +3,12 @@
 //!
 //! Reads and writes each have a [`Lane`]. As its [`Meter`] finds room, these go:
 //!
-//! 1. questions and copies that a client still *awaits* after a heartbeat, without the repetitions that wait with them;
+//! 1. questions and copies that a client still *awaits* after a heartbeat;
 //! 2. the other copies, in order. Too many *spare* ones are lost together: a clock then has one gap, not thousands;
 //! 3. answers and pieces, the newest first: who has asked long ago has given up, or is about to. These *replies* have a
 //!    share of the lane whatever else waits.
+//!
+//! Cores repeat what has no answer yet. Of what waits, no name leaves twice within [`STALE`].
 //!
 //! Nothing here bears on safety: to the cores it is a network that delays, reorders and loses.
 
@@ -15,7 +17,7 @@ use crate::pacing::Meter;
 use crate::state::Node;
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
-use stdx::{Duration, Instant, Now};
+use stdx::{Duration, Instant, Now, Timers};
 
 /// In chunks: so much memory the spare copies for one link may take.
 const SPARE: u64 = 256;
@@ -76,6 +78,8 @@ pub(super) struct Backlog {
     replies: Line,
     /// So many bytes of the others go before the next reply.
     owed: u64,
+    /// What has left lately, and until when it may be on its way.
+    gone: Timers<Name>,
 }
 
 impl Backlog {
@@ -84,6 +88,23 @@ impl Backlog {
             + self.awaited.parcels.len()
             + self.spare.len()
             + self.replies.parcels.len()
+    }
+
+    fn push(&mut self, parcel: Parcel) {
+        match parcel.name.kind {
+            Kind::Answer | Kind::Piece => self.replies.push(parcel),
+            Kind::Question | Kind::Copy => self.fresh.push_back(parcel),
+        }
+    }
+
+    /// Notes that a parcel leaves; false if its like has, and may still be on its way.
+    fn is_first(&mut self, now: Instant, name: Name, within: Duration) -> bool {
+        while self.gone.expired(now).is_some() {}
+        let is_first = self.gone.get(name).is_none();
+        if is_first && name.ticket > 0 {
+            self.gone.set(name, Some(now + within));
+        }
+        is_first
     }
 
     /// Moves on what has had its time. Afterwards the first of the awaited is awaited.
@@ -107,7 +128,8 @@ impl Backlog {
     }
 
     fn set_aside(&mut self, parcel: Parcel, most: u64) {
-        if parcel.name.kind == Kind::Question {
+        // Each read that finds a replica behind would repair it once more.
+        if parcel.name.kind == Kind::Question || parcel.name.ticket == 0 {
             return;
         }
         if self.spare_memory >= most {
@@ -147,11 +169,8 @@ impl Node {
             let backlog = self.quorums.backlogs.entry((hop, lane)).or_default();
             if backlog.len() == 0 && backlog.meter.has_room(now.mono, out.link(hop), &self.config) {
                 parcel.send(&mut backlog.meter, out);
-                continue;
-            }
-            match kind {
-                Kind::Answer | Kind::Piece => backlog.replies.push(parcel),
-                Kind::Question | Kind::Copy => backlog.fresh.push_back(parcel),
+            } else {
+                backlog.push(parcel);
             }
         }
     }
@@ -169,7 +188,9 @@ impl Node {
                 backlog.sort(now.mono, limits, is_awaited);
                 let has_room = backlog.meter.has_room(now.mono, out.link(*hop), config);
                 let Some(parcel) = has_room.then(|| backlog.next()).flatten() else { break };
-                parcel.send(&mut backlog.meter, out);
+                if backlog.is_first(now.mono, parcel.name, config.heartbeat * STALE) {
+                    parcel.send(&mut backlog.meter, out);
+                }
             }
         }
         if self.parcels_waiting() > 0 {
@@ -180,5 +201,44 @@ impl Node {
     /// How many messages wait in all backlogs.
     pub fn parcels_waiting(&self) -> usize {
         self.quorums.backlogs.values().map(Backlog::len).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::{Content, Packet};
+    use abd::{Message, Version};
+    use stdx::{NodeId, Position};
+
+    fn parcel(message: Message) -> Parcel {
+        let content = Content::Register { group: 2, from: NodeId(1), to: NodeId(2), message };
+        let packet = Packet { cluster: 0, disk: 0, life: 0, vouched: Position(0), content };
+        Parcel::of(Instant(0), packet, true).unwrap()
+    }
+
+    #[test]
+    fn neither_questions_nor_repairs_are_kept_to_spare() {
+        let store = |ticket| Message::Store { ticket, key: [].into(), version: Version::default() };
+        let mut backlog = Backlog::default();
+        for message in [Message::Query { ticket: 1, key: [].into() }, store(0), store(2)] {
+            backlog.push(parcel(message));
+        }
+        backlog.sort(Instant(1), (Duration::ZERO, u64::MAX), |_| false);
+        assert_eq!((backlog.len(), backlog.next().unwrap().name.ticket), (1, 2));
+    }
+
+    #[test]
+    fn replies_have_their_share_the_newest_first_and_each_once() {
+        let mut backlog = Backlog::default();
+        backlog
+            .fresh
+            .extend((10..19).map(|ticket| parcel(Message::Query { ticket, key: [].into() })));
+        for ticket in [1, 2, 3, 1] {
+            backlog.replies.push(parcel(Message::Answer { ticket, version: Version::default() }));
+        }
+        let order: Vec<_> =
+            core::iter::from_fn(|| backlog.next()).map(|it| it.name.ticket).collect();
+        assert_eq!(order, [1, 10, 11, 12, 13, 14, 15, 16, 3, 17, 18, 2]);
     }
 }

@@ -28,7 +28,7 @@ pub(super) struct Name {
     pub(super) group: GroupId,
     pub(super) to: NodeId,
     pub(super) kind: Kind,
-    /// 0 for fetched keys: a replica asks for one piece at a time.
+    /// 0 for a read repair that nobody waits for; and for fetched keys, of which one piece is asked for at a time.
     pub(super) ticket: u64,
 }
 

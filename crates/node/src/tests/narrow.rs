@@ -293,6 +293,24 @@ impl Cluster {
         self.now() - began
     }
 
+    /// Reads the first keys of `fill_each` in one pipeline, and finds all.
+    fn read(&mut self, n: usize, keys: usize) {
+        self.heard[n].clear();
+        (0..keys).for_each(|it| self.ask(n, &format!("GET k0:{it}")));
+        let is_done = |_| {
+            self.nodes[n]
+                .as_mut()
+                .unwrap()
+                .0
+                .request(Request::Written { conn: ConnId(1) })
+                .unwrap();
+            self.pass(1);
+            self.heard[n].len() >= keys * 4_000
+        };
+        assert!((0..10_000).any(is_done));
+        assert_eq!(self.heard[n].matches("$4000").count(), keys);
+    }
+
     fn keys_at_third(&self) -> u64 {
         let versions = self.core(2).quorums().map(|(_, it)| it.counts().keys);
         let registers = self.core(2).registers().map(|(_, it)| it.registers().count());
@@ -369,8 +387,7 @@ fn reads_over_quorums_that_outrun_a_link_hold_up_nothing_else() {
         cluster.narrow.clear();
         cluster.fill_each(1, 60);
         cluster.narrow.insert((NodeId(link.0), NodeId(link.1)), Narrow::default());
-        let keys: Vec<_> = (0..60).map(|it| format!("k0:{it}")).collect();
-        (0..150).for_each(|_| cluster.run(0, &format!("EXISTS {}", keys.join(" "))));
+        (0..150).for_each(|_| cluster.read(0, 60));
         let longest = cluster.narrow.values().map(|it| it.longest / RATE).max();
         assert!(longest < Some(200), "{contract} {link:?}: {longest:?} ms");
         assert!(cluster.time_of(2, "SET a 1") < 200);
@@ -400,4 +417,29 @@ fn a_split_over_quorums_does_not_repeat_pieces_that_take_long() {
         assert!((200..240).contains(&(bulk / givers / 10_000)), "{contract}: {bulk} bytes");
         assert_eq!(cluster.core(0).catalog().reshards().count(), 0);
     }
+}
+
+#[test]
+fn an_answer_on_its_way_is_not_sent_again_ahead_of_the_others() {
+    for contract in [VERSIONS, REGISTERS] {
+        let mut cluster = Cluster::over_quorums(1, contract);
+        cluster.fill_each(1, 60);
+        cluster.pass(5_000);
+        cluster.crash(1);
+        let before = cluster.link().bulk;
+        cluster.read(2, 60);
+        cluster.pass(5_000);
+        let sent = (cluster.link().bulk - before) / 4_000;
+        assert!(sent < 70, "{contract}: {sent} answers");
+    }
+}
+
+#[test]
+fn reads_do_not_wait_for_a_share_beside_spare_copies() {
+    let mut cluster = Cluster::over_quorums(1, VERSIONS);
+    cluster.fill_each(1, 700);
+    cluster.crash(1);
+    let began = cluster.now();
+    cluster.read(2, 10);
+    assert!(cluster.now() - began < 800, "{}", cluster.now() - began);
 }
