@@ -2,11 +2,12 @@
 
 use crate::Dot;
 use alloc::vec::Vec;
+use core::fmt;
 use core::ops::Index;
 use wire::{Reader, Wire, WireError};
 
 /// Values in the order of their dots, one for each. Its methods are those of any map.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct ByDot<T>(Vec<(Dot, T)>);
 
 impl<T> Default for ByDot<T> {
@@ -90,6 +91,12 @@ impl<T> FromIterator<(Dot, T)> for ByDot<T> {
     }
 }
 
+impl<T: fmt::Debug> fmt::Debug for ByDot<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
 impl<T> Index<&Dot> for ByDot<T> {
     type Output = T;
 
@@ -112,25 +119,4 @@ impl<T: Wire> Wire for ByDot<T> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use alloc::collections::BTreeMap;
-    use stdx::{NodeId, Prng};
-
-    #[test]
-    fn it_holds_and_encodes_what_a_tree_would() {
-        let (mut prng, mut ours, mut tree) = (Prng::new(1), ByDot::default(), BTreeMap::new());
-        for value in 0..2_000_u64 {
-            let dot = Dot { node: NodeId(prng.below(3)), count: prng.below(6) };
-            assert_eq!(ours.contains_key(&dot), tree.contains_key(&dot));
-            ours.insert(dot, value);
-            tree.insert(dot, value);
-            ours.retain(|_, it| *it + 9 > value);
-            tree.retain(|_, it| *it + 9 > value);
-            assert_eq!((ours[&dot], wire::encode(&ours)), (value, wire::encode(&tree)));
-            assert_eq!(wire::decode_all(&wire::encode(&tree)).as_ref(), Ok(&ours));
-        }
-        ours.0.reverse();
-        assert!(wire::decode_all::<ByDot<u64>>(&wire::encode(&ours)).is_err());
-    }
-}
+mod tests;

@@ -84,6 +84,7 @@ impl Leaderless {
             comparison.ticket = ticket; // Else a long answer may be on its way, and is as good.
         }
         let ticket = comparison.ticket;
+        assert!(ticket > 0, "it repeats a question that it never asked");
         let question = match &mut comparison.open {
             Question::Sums(part) => {
                 let (sum, stamp) = (self.table.tree.sum(*part), self.stamp);

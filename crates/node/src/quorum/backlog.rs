@@ -205,40 +205,4 @@ impl Node {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::message::{Content, Packet};
-    use abd::{Message, Version};
-    use stdx::{NodeId, Position};
-
-    fn parcel(message: Message) -> Parcel {
-        let content = Content::Register { group: 2, from: NodeId(1), to: NodeId(2), message };
-        let packet = Packet { cluster: 0, disk: 0, life: 0, vouched: Position(0), content };
-        Parcel::of(Instant(0), packet, true).unwrap()
-    }
-
-    #[test]
-    fn neither_questions_nor_repairs_are_kept_to_spare() {
-        let store = |ticket| Message::Store { ticket, key: [].into(), version: Version::default() };
-        let mut backlog = Backlog::default();
-        for message in [Message::Query { ticket: 1, key: [].into() }, store(0), store(2)] {
-            backlog.push(parcel(message));
-        }
-        backlog.sort(Instant(1), (Duration::ZERO, u64::MAX), |_| false);
-        assert_eq!((backlog.len(), backlog.next().unwrap().name.ticket), (1, 2));
-    }
-
-    #[test]
-    fn replies_have_their_share_the_newest_first_and_each_once() {
-        let mut backlog = Backlog::default();
-        backlog
-            .fresh
-            .extend((10..19).map(|ticket| parcel(Message::Query { ticket, key: [].into() })));
-        for ticket in [1, 2, 3, 1] {
-            backlog.replies.push(parcel(Message::Answer { ticket, version: Version::default() }));
-        }
-        let order: Vec<_> =
-            core::iter::from_fn(|| backlog.next()).map(|it| it.name.ticket).collect();
-        assert_eq!(order, [1, 10, 11, 12, 13, 14, 15, 16, 3, 17, 18, 2]);
-    }
-}
+mod tests;
