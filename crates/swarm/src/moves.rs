@@ -52,6 +52,7 @@ pub(crate) fn moves(
     let nodes: Vec<NodeId> = (1..=draw.setup.world.nodes).map(NodeId).collect();
     let able: Vec<NodeId> = nodes.into_iter().filter(|node| !doomed(node)).collect();
     let lost = able.len() < draw.setup.world.nodes as usize;
+    let joins = draw.setup.node.members.len() as u64 != draw.setup.world.nodes;
     let keyspaces = names(draw);
     let gap = Duration::from_millis(prng.range(100, 1_500));
     let mut all = Vec::new();
@@ -64,8 +65,8 @@ pub(crate) fn moves(
             let mut to = able.clone();
             prng.shuffle(&mut to);
             let count = if prng.chance(3, 5) { 3 } else { prng.index(able.len()) + 1 };
-            // What is split off has as many replicas, wherever there is room: one alone may be on a node that is lost.
-            to.truncate(if lost && draw.cuts { count.max(3) } else { count.max(least) });
+            // What is split off or rebalanced goes wherever there is room: one replica alone, to a node that is lost.
+            to.truncate(count.max(if lost && (draw.cuts || joins) { 3 } else { least }));
             let to: Vec<String> = to.iter().map(ToString::to_string).collect();
             args(&[b"KEYSPACE", b"MOVE", name, b"TO", to.join(",").as_bytes()])
         };
