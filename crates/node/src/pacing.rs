@@ -6,6 +6,7 @@
 //! goes first (as sparse flows do in RFC 8290): who has caught up stays so, and can commit or lead at once.
 //!
 //! Only what was let go here counts as waiting: other traffic can make the line slow, but not stop it.
+//! Quorums have [`Meter`]s of their own (`quorum::backlog`).
 
 use crate::api::Config;
 use crate::message::GroupId;

@@ -142,7 +142,7 @@ pub(crate) enum Timer {
     Leaders,
     /// The next chunk of a snapshot may be sent.
     Transfer,
-    /// A link that groups wait for may have room.
+    /// A link that groups or parcels wait for may have room. Parcels go when the turn ends.
     Pace,
     /// Nobody reads on in the view of a backup.
     Backup(GroupId),

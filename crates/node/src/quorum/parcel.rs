@@ -1,4 +1,6 @@
 //! The messages over quorums that can fill a link, as `backlog` sees them.
+//!
+//! Invariant: what its core did not send early leaves behind all records so far, however long it has waited for room.
 
 use crate::message::{Content, GroupId, Packet};
 use crate::pacing::Meter;

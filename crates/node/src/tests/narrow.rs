@@ -443,3 +443,18 @@ fn reads_do_not_wait_for_a_share_beside_spare_copies() {
     cluster.read(2, 10);
     assert!(cluster.now() - began < 800, "{}", cluster.now() - began);
 }
+
+/// The second node has a write that a crash would take from it: it must not count as one that holds it.
+#[test]
+fn an_answer_waits_for_the_disk_as_well_as_for_room() {
+    for contract in [VERSIONS, REGISTERS] {
+        let mut cluster = Cluster::over_quorums(1, contract);
+        cluster.fill_each(1, 1);
+        cluster.crash(2);
+        cluster.delays[1] = 60_000;
+        cluster.run(0, "SET k0:0 unsynced");
+        cluster.run(0, "GET k0:0");
+        let said = String::from_utf8_lossy(&cluster.last);
+        assert!(said.starts_with("-CLUSTERDOWN"), "{contract}: {said}");
+    }
+}
