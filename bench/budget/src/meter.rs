@@ -86,7 +86,7 @@ impl Metered {
         out: &mut Effects<Metered>,
         work: impl FnOnce(&mut Node, &mut Effects<Node>),
     ) {
-        self.1.rebase(out.reached());
+        self.1.rebase(out);
         during(phase, || {
             work(&mut self.0, &mut self.1);
             self.0.check();
@@ -152,7 +152,7 @@ impl Protocol for Metered {
 fn phase(packet: &Packet) -> Phase {
     match packet.content {
         Content::Applying { .. } | Content::ChunkDurable { .. } => Phase::Apply,
-        Content::Raft { message: raft::Message::HeartbeatAck { .. }, .. } => Phase::Apply,
+        Content::Raft { message: raft::Message::Confirmed { .. }, .. } => Phase::Apply,
         _ => Phase::Receive,
     }
 }

@@ -5,7 +5,7 @@ use crate::step::Handled;
 use crate::{Abd, Ignored, Message, Tag, Version};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Mutant, NodeId, NodeSet, Now};
-use stdx::Bytes;
+use stdx::{Bytes, Patience};
 
 /// Who holds what.
 pub(crate) type Heard = BTreeMap<NodeId, Version>;
@@ -36,9 +36,10 @@ impl Abd {
     pub(crate) fn wait_for(&mut self, now: Now, ticket: u64) {
         assert!(self.operations.contains_key(&ticket), "it waits for nothing");
         let learns = !self.config.planted.is(Mutant::FixedPatience);
-        let heard =
-            self.owners().iter().filter(|id| learns && self.patience.has_heard(now.mono, *id));
-        let again = now.mono + self.patience.with(heard);
+        let longest = |phase: &Patience| {
+            phase.with(self.owners().iter().filter(|id| learns && phase.has_heard(now.mono, *id)))
+        };
+        let again = now.mono + longest(&self.queries).max(longest(&self.stores));
         self.timers.set(Timer::Patience(ticket), Some(again));
     }
 
@@ -57,8 +58,7 @@ impl Abd {
         for owner in self.owners().iter().filter(|owner| !heard.contains_key(owner)) {
             if owner == self.config.id {
                 if !self.is_sealed() {
-                    // To oneself: what was not durable when it was read is when this arrives.
-                    out.send(owner, Message::Answer { ticket, version: self.table.get(key) });
+                    self.answer(owner, ticket, key, out);
                 }
                 continue;
             }
@@ -79,8 +79,23 @@ impl Abd {
         out: &mut Effects<Abd>,
     ) -> Handled {
         self.admit(from, epoch, out)?;
-        out.send(from, Message::Answer { ticket, version: self.table.get(key) });
+        self.answer(from, ticket, key, out);
         Ok(())
+    }
+
+    /// Says what a register holds, once that is durable: the writes of others are not waited for.
+    fn answer(&self, to: NodeId, ticket: u64, key: &Bytes, out: &mut Effects<Abd>) {
+        assert!(self.is_owner() && !self.is_sealed(), "it answers, and must not");
+        let (version, rests_on) = self.table.find(key);
+        let answer = Message::Answer { ticket, version };
+        if rests_on.is_none_or(|at| at < out.durable())
+            || self.config.planted.is(Mutant::AnswerBeforeSync)
+        {
+            // Early: after a crash it is in this epoch and holds this tag, or later ones.
+            out.send_early(to, answer);
+        } else {
+            out.send(to, answer);
+        }
     }
 
     /// An owner says what it holds.

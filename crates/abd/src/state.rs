@@ -54,7 +54,9 @@ pub struct Abd {
     /// What is coordinated here, by ticket.
     pub(crate) operations: BTreeMap<u64, Operation>,
     pub(crate) timers: Timers<Timer>,
-    pub(crate) patience: Patience,
+    /// How long each phase takes: most queries wait for no disk, and all stores do.
+    pub(crate) queries: Patience,
+    pub(crate) stores: Patience,
     /// The last ticket given out.
     pub(crate) tickets: u64,
     /// Writes that began here in this life.
@@ -207,7 +209,8 @@ impl Abd {
             table: Table::default(),
             operations: BTreeMap::new(),
             timers: Timers::default(),
-            patience: Patience::new(config.patience, config.give_up),
+            queries: Patience::new(config.patience, config.give_up),
+            stores: Patience::new(config.patience, config.give_up),
             // Answers to what an earlier life has asked are answers to nothing.
             tickets: rng.next_u64() >> 16,
             writes: config.sequence,

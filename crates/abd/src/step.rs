@@ -39,7 +39,8 @@ impl Protocol for Abd {
             }
         };
         self.ignored = handled.err();
-        self.patience.asked(now.mono, tickets, self.tickets);
+        self.queries.asked(now.mono, tickets, self.tickets);
+        self.stores.asked(now.mono, tickets, self.tickets);
         if out.reached() > before {
             self.shorten(out);
         }
@@ -100,22 +101,25 @@ impl Abd {
         message: Message,
         out: &mut Effects<Abd>,
     ) -> Handled {
-        if let Message::Answer { ticket, .. } | Message::Stored { ticket } = message {
-            self.patience.answered(now.mono, from, ticket);
-        }
         match message {
             Message::Query { ticket, key } => self.on_query(from, (0, ticket, &key), out),
             Message::QueryIn { epoch, ticket, key } => {
                 self.on_query(from, (epoch, ticket, &key), out)
             }
-            Message::Answer { ticket, version } => self.on_answer(from, (ticket, version), out),
+            Message::Answer { ticket, version } => {
+                self.queries.answered(now.mono, from, ticket);
+                self.on_answer(from, (ticket, version), out)
+            }
             Message::Store { ticket, key, version } => {
                 self.on_store(from, (0, ticket, &key, &version), out)
             }
             Message::StoreIn { epoch, ticket, key, version } => {
                 self.on_store(from, (epoch, ticket, &key, &version), out)
             }
-            Message::Stored { ticket } => self.on_stored(from, ticket, out),
+            Message::Stored { ticket } => {
+                self.stores.answered(now.mono, from, ticket);
+                self.on_stored(from, ticket, out)
+            }
             Message::Configured(configuration) => self.on_configured(from, configuration, out),
             Message::Fetch { epoch, next, seal } => {
                 self.on_fetch((now, from), (epoch, next, seal), out)

@@ -51,6 +51,13 @@ impl Table {
         self.registers.get(key).map(|held| held.version.clone()).unwrap_or_default()
     }
 
+    /// What a register holds, and the last record by which it does so in this epoch.
+    pub(crate) fn find(&self, key: &Bytes) -> (Version, Option<Position>) {
+        let held = self.registers.get(key);
+        let rests_on = held.map(|it| it.at).max(self.standing.map(|(at, _)| at));
+        (held.map(|it| it.version.clone()).unwrap_or_default(), rests_on)
+    }
+
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
         self.registers.iter().map(|(key, held)| (key, &held.version))
     }

@@ -45,7 +45,7 @@ impl Leaderless {
     /// A key of which nothing stands, and nothing is known that the clock does not know, is forgotten.
     pub(crate) fn drop_empty(&mut self, place: &Place) {
         let last = self.table.drop_empty(place);
-        self.log.forget(last);
+        self.log.dropped(last);
     }
 
     /// Persists the clock.

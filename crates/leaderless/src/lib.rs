@@ -35,7 +35,7 @@
 //! - A write that was acknowledged stands at every owner in the end, or was replaced by one whose writer had seen it.
 //! - Dots come from one durable counter for each replica, never for each key.
 //! - What others are told, and what is acknowledged, is durable here. Questions and writes leave early: nobody counts
-//!   on them before an answer.
+//!   on them before an answer. A read waits only for the records that it rests on.
 #![no_std]
 #![forbid(unsafe_code)]
 extern crate alloc;

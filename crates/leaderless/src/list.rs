@@ -56,13 +56,13 @@ impl Leaderless {
         let task = Task::List { need, most, floor, heard: BTreeMap::new() };
         let place = (first, Bytes::from([0u8; 0].as_slice()));
         self.begin(now, ticket, Operation { context, place, asked: Default::default(), task });
-        self.list_more(ticket, out);
+        self.list_more(now, ticket, out);
         Ok(())
     }
 
     /// Asks as many owners as are missing; once some have not answered, all that are left.
-    pub(crate) fn list_more(&mut self, ticket: u64, out: &mut Effects<Leaderless>) {
-        let order = self.preference();
+    pub(crate) fn list_more(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
+        let order = self.preference(now);
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::List { need, most, heard, .. } = &operation.task else { return };
         assert!(heard.len() < *need, "it has heard enough");
@@ -141,7 +141,7 @@ impl Leaderless {
             // Somebody who knows more may be left; else all are asked again when patience is over.
             if heard.len() < owners {
                 *need = heard.len() + 1;
-                self.list_more(ticket, out);
+                self.list_more(now, ticket, out);
             }
             return Ok(());
         }

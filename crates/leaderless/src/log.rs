@@ -37,6 +37,9 @@ pub(crate) struct Log {
     /// The sizes of the newest records.
     live: u64,
     released: Position,
+    /// Behind the last record; and behind the last that bears on keys which do not name it as their newest.
+    end: Position,
+    common_end: Position,
 }
 
 impl Record {
@@ -66,6 +69,11 @@ impl Log {
         assert!(at >= self.released, "a record where the log has ended");
         let span = Span { before: self.written, bytes: size(record) };
         self.written += span.bytes;
+        assert!(at >= self.end, "a record before the last one");
+        self.end = at.next();
+        if !matches!(thing, Some(Thing::Key(_))) {
+            self.common_end = self.end;
+        }
         if let Record::Clock { .. } | Record::Left { .. } = record {
             self.live -= self.clock.map_or(0, |(_, before)| before.bytes);
             self.live += span.bytes;
@@ -86,6 +94,23 @@ impl Log {
         if let Some((_, span)) = at.and_then(|at| self.newest.remove(&at)) {
             self.live -= span.bytes;
         }
+    }
+
+    /// The key whose newest record stands there is kept no more: that it is absent rests on this one.
+    pub(crate) fn dropped(&mut self, at: Option<Position>) {
+        self.forget(at);
+        self.common_end = self.end_for(at);
+    }
+
+    /// Behind all records so far.
+    pub(crate) fn end(&self) -> Position {
+        self.end
+    }
+
+    /// Behind all that bear on a key whose newest stands there. Those of other keys do not: they add dots to the
+    /// clock, but a dot is of one key.
+    pub(crate) fn end_for(&self, newest: Option<Position>) -> Position {
+        newest.map(Position::next).unwrap_or_default().max(self.common_end)
     }
 
     /// What was said of keys is void.

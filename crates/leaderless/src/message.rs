@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use clock::{Dot, Dots, Hybrid, Siblings};
 use protocol::{NodeId, NodeSet};
 use stdx::{Bytes, Duration, WallClock};
-use wire::{wire_enum, wire_struct};
+use wire::{absent, wire_enum, wire_struct};
 
 /// One write's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,8 +49,10 @@ pub enum Message {
         ticket: u64,
         /// The key.
         key: Bytes,
+        /// See [`Request::Read`].
+        alone: bool,
     },
-    /// The answer. All of it is durable where it comes from.
+    /// The answer. All of it is durable where it comes from; if the key was read alone, all that bears on it.
     Answer {
         /// As asked.
         ticket: u64,
@@ -204,7 +206,8 @@ impl Message {
     }
 }
 wire_enum!(Message, version 1 {
-    1 => Read { ticket, key },
+    16 => Read { ticket, key, alone } if *alone,
+    1 => Read { ticket, key, alone: absent },
     2 => Answer { ticket, known, ages },
     3 => Store { ticket, key, known, owed },
     4 => Stored { ticket },
@@ -236,6 +239,9 @@ pub enum Request {
         at_once: usize,
         /// What the reader has written or read before: together, those that answer must have seen it.
         floor: Dots,
+        /// The reader concludes nothing about other keys from what was seen, as a [`crate::Session`] would: so their
+        /// writes are not waited for, and the answer may have seen some that a crash takes away.
+        alone: bool,
     },
     /// Write a key. Answered by [`Output::Written`] or [`Output::Failed`].
     Write {

@@ -61,7 +61,7 @@ pub(crate) enum Task {
 #[derive(Clone, Debug)]
 pub(crate) enum Then {
     /// To answer a read, by `answers` replicas that together have seen `floor`; of `at_once` that are asked first.
-    Answer { answers: usize, at_once: usize, floor: Dots },
+    Answer { answers: usize, at_once: usize, floor: Dots, alone: bool },
     /// To know what a write replaces.
     Write(Wish),
 }
@@ -154,8 +154,8 @@ impl Leaderless {
     }
 
     /// Whom to ask what they know, the best first: this replica, owners, then whoever may stand in; of all these
-    /// those that have answered lately. Equals take turns by chance.
-    pub(crate) fn preference(&mut self) -> Vec<NodeId> {
+    /// those that have answered lately, and whose disks leave time to. Equals take turns by chance.
+    pub(crate) fn preference(&mut self, now: Now) -> Vec<NodeId> {
         let mut owners: Vec<NodeId> = self.config.owners.iter().collect();
         self.rng.shuffle(&mut owners);
         let mut others: Vec<NodeId> = Vec::new();
@@ -167,7 +167,9 @@ impl Leaderless {
         let me = self.config.id;
         let rank = |id: &NodeId| {
             let owner = self.config.owners.contains(*id);
-            (self.silent.contains(id), !owner, *id != me)
+            let is_slow = self.patience.with([*id]) > self.config.patience
+                && self.patience.has_heard(now.mono, *id);
+            (self.silent.contains(id), !owner, is_slow, *id != me)
         };
         all.sort_by_key(rank); // Stable.
         assert!(!all.is_empty(), "nobody to ask");
@@ -207,7 +209,7 @@ impl Leaderless {
         match operation.task {
             Task::Gather { .. } => self.ask_more(now, ticket, out),
             Task::Repair { .. } => self.repair_more(now, ticket, out),
-            Task::List { .. } => self.list_more(ticket, out),
+            Task::List { .. } => self.list_more(now, ticket, out),
             Task::Spread { .. } => self.spread_again(now, ticket, out),
         }
         self.wait_for(now, ticket);

@@ -18,11 +18,11 @@ impl Leaderless {
         now: Now,
         context: u64,
         key: &Bytes,
-        (answers, at_once, floor): (usize, usize, Dots),
+        (answers, at_once, floor, alone): (usize, usize, Dots, bool),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
         let answers = answers.clamp(1, self.config.owners.len());
-        let then = Then::Answer { answers, at_once, floor };
+        let then = Then::Answer { answers, at_once, floor, alone };
         self.gather(now, (context, place(key), answers), then, out);
         Ok(())
     }
@@ -44,7 +44,7 @@ impl Leaderless {
     /// Asks as many as are missing, those first that are likely to answer soon, and more owners if the reader wants the
     /// fastest; once some have not answered, all owners that are left, and only then whoever stands in for them.
     pub(crate) fn ask_more(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
-        let order = self.preference();
+        let order = self.preference(now);
         assert!(!order.is_empty(), "nobody to ask");
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::Gather { need, heard, then, .. } = &operation.task else { return };
@@ -64,14 +64,13 @@ impl Leaderless {
         }
         chosen.iter().for_each(|id| _ = operation.asked.insert(*id));
         let place = operation.place.clone();
+        let alone = matches!(then, Then::Answer { alone: true, .. });
         for id in chosen {
             if id == self.config.id {
-                // To oneself: what was not durable when it was read is when this arrives.
-                let (known, ages) = (self.known(&place), self.ages(now));
-                out.send(id, Message::Answer { ticket, known, ages });
+                self.answer(now, id, (ticket, &place, alone), out);
             } else {
                 // Early: a question promises nothing.
-                out.send_early(id, Message::Read { ticket, key: place.1.clone() });
+                out.send_early(id, Message::Read { ticket, key: place.1.clone(), alone });
             }
         }
     }
@@ -93,12 +92,32 @@ impl Leaderless {
         &self,
         now: Now,
         from: NodeId,
-        (ticket, key): (u64, &Bytes),
+        (ticket, key, alone): (u64, &Bytes, bool),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
-        let (known, ages) = (self.known(&place(key)), self.ages(now));
-        out.send(from, Message::Answer { ticket, known, ages });
+        self.answer(now, from, (ticket, &place(key), alone), out);
         Ok(())
+    }
+
+    /// Says what it knows of a key, once that is durable.
+    fn answer(
+        &self,
+        now: Now,
+        to: NodeId,
+        (ticket, place, alone): (u64, &Place, bool),
+        out: &mut Effects<Leaderless>,
+    ) {
+        assert!(self.log.end() <= out.reached(), "a record that was not persisted");
+        let is_durable = self.log.end() <= out.durable()
+            || alone
+                && self.log.end_for(self.table.held(place).and_then(|it| it.at)) <= out.durable();
+        let answer = Message::Answer { ticket, known: self.known(place), ages: self.ages(now) };
+        if is_durable || self.config.planted.is(Mutant::AnswerBeforeSync) {
+            // Early: a crash takes nothing away that it rests on.
+            out.send_early(to, answer);
+        } else {
+            out.send(to, answer);
+        }
     }
 
     /// A replica says what it knows.

@@ -60,8 +60,8 @@ impl Protocol for Leaderless {
 impl Leaderless {
     fn on_request(&mut self, now: Now, request: Request, out: &mut Effects<Leaderless>) -> Handled {
         match request {
-            Request::Read { context, key, answers, at_once, floor } => {
-                self.on_read(now, context, &key, (answers, at_once, floor), out)
+            Request::Read { context, key, answers, at_once, floor, alone } => {
+                self.on_read(now, context, &key, (answers, at_once, floor, alone), out)
             }
             Request::Write { context, key, value, expires, saw, after, beats, acks } => {
                 // As siblings both would be read.
@@ -104,7 +104,9 @@ impl Leaderless {
             self.patience.answered(now.mono, from, ticket);
         }
         match message {
-            Message::Read { ticket, key } => self.on_asked(now, from, (ticket, &key), out),
+            Message::Read { ticket, key, alone } => {
+                self.on_asked(now, from, (ticket, &key, alone), out)
+            }
             Message::Answer { ticket, known, ages } => {
                 self.on_answer(now, from, (ticket, known, ages), out)
             }

@@ -148,7 +148,7 @@ impl Leaderless {
 
     /// Sends a write to the owners that lack it, and to whoever stands in for those that are silent.
     fn spread(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
-        let mut order = self.preference();
+        let mut order = self.preference(now);
         order.retain(|id| !self.config.owners.contains(*id) && !self.silent.contains(id));
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::Spread { write, missing, acks, .. } = &mut operation.task else { return };

@@ -4,7 +4,7 @@
 
 use crate::group::Asker;
 use crate::message::GroupId;
-use crate::proposal::{Body, Operation, Outcome};
+use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
 use protocol::Effects;
 use stdx::{NodeId, Now};
@@ -73,8 +73,7 @@ impl Node {
         let asker = Asker { node, life, number: 0 };
         // As if its request had come too early: nothing was taken, and it may be made again.
         let operation = Operation::Unblock { asker, outcome: Outcome::Stale(0) };
-        let body = Body { session: None, epoch: 0, operation };
-        let _ = self.propose(now, id, vec![body], out); // Who leads next looks as well.
+        self.propose_chore(now, id, operation, out); // Who leads next looks as well.
     }
 
     /// Notes whether anybody waits in a group.

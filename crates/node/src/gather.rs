@@ -20,7 +20,7 @@ mod chase;
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
-use crate::proposal::{Body, Outcome, Session};
+use crate::proposal::{Body, Operation, Outcome, Session};
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use chase::{Chase, Gap};
@@ -64,12 +64,15 @@ pub(crate) struct Rounds {
     bytes: usize,
     /// Of the entries that this leader found uncommitted; the first commit of its term is theirs, too.
     inherited: usize,
-    /// What a round takes when nothing holds it up: the shortest seen, slowly forgotten.
+    /// What a round takes when nothing holds it up: the shortest seen, slowly forgotten; at once when one takes many
+    /// times as long.
     shortest: Option<Duration>,
     /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
     pub(crate) held_until: Instant,
     /// While a learner catches up.
     chase: Option<Box<Chase>>,
+    /// What the node itself has proposed since the last commit.
+    pub(crate) chores: Vec<Operation>,
 }
 
 impl Rounds {
@@ -82,13 +85,14 @@ impl Rounds {
 
     /// What is committed up to `index` is on its way no more.
     fn committed(&mut self, now: Instant, index: u64) {
-        self.inherited = 0;
+        (self.inherited, self.chores) = (0, Vec::new());
         while let Some((last, began, bytes)) = self.under_way.front()
             && *last <= index
         {
             self.bytes -= bytes;
             let took = now.since(*began);
-            let forgotten = |best: Duration| best + best / 16 + Duration::from_micros(1);
+            let forgotten =
+                |best: Duration| (best + best / 16 + Duration::from_micros(1)).max(took / 16);
             self.shortest = Some(self.shortest.map_or(took, |best| took.min(forgotten(best))));
             self.under_way.pop_front();
         }

@@ -9,7 +9,7 @@ use crate::catalog::CATALOG_GROUP;
 use crate::gather::Rounds;
 use crate::group::{Asker, Queue};
 use crate::message::{Content, GroupId, Record};
-use crate::proposal::{Body, Proposal};
+use crate::proposal::{Body, Operation, Proposal};
 use crate::seal;
 use crate::state::{Node, Timer};
 use ahead::Ahead;
@@ -40,10 +40,11 @@ impl Node {
         }
         let Some(group) = self.groups.get_mut(&id) else { return };
         let effects = &mut self.effects.0;
-        effects.rebase(out.reached());
+        effects.rebase(out);
         // Declarations wait until every node has heard of the catalog's commits.
         group.raft.set_crowded(self.timers.len() >= CROWDED && id != CATALOG_GROUP);
         group.raft.set_unfit(group.is_quarantined());
+        group.raft.set_confirms(self.level >= crate::level::DISKLESS_READS);
         group.raft.step(now, input, effects);
         group.raft.check();
         self.census.look(id, group);
@@ -192,6 +193,28 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<u64, Option<NodeId>> {
         self.propose_first(now, id, &mut bodies.into(), out)
+    }
+
+    /// For what is asked again and again until it is applied. Once between two commits: disks may hang for long.
+    pub(crate) fn propose_chore(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        operation: Operation,
+        out: &mut Effects<Node>,
+    ) {
+        if self.groups.get(&id).is_none_or(|it| it.rounds.chores.contains(&operation)) {
+            return;
+        }
+        let body = Body { session: None, epoch: 0, operation: operation.clone() };
+        if self.propose(now, id, vec![body], out).is_ok() {
+            self.groups.get_mut(&id).expect("just seen").rounds.chores.push(operation);
+        }
+    }
+
+    /// See [`Raft::is_stalled`]; not without a replica here.
+    pub(crate) fn is_stalled(&self, now: Now, id: GroupId) -> bool {
+        self.groups.get(&id).is_some_and(|group| group.raft.is_stalled(now.mono))
     }
 
     /// As [`Node::propose`], but that a rehearsal may leave some of `bodies` for later.

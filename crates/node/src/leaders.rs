@@ -410,6 +410,14 @@ impl Node {
         }
     }
 
+    /// Votes wait for disks: where half of them hang, a handover would end reads as well.
+    fn could_elect(&self, group: &Group, mine: &Standing) -> bool {
+        let members = &group.info.keyspace.members;
+        let peers = members.iter().filter_map(|(_, node)| Some(&self.leaders.peers.get(node)?.1));
+        2 * peers.chain([mine]).filter(|it| it.delay > self.config.election.1).count()
+            < members.len()
+    }
+
     /// Who should lead a group that is led here, if anyone else; and whether that one is better, not only less busy.
     fn heir(
         &self,
@@ -433,6 +441,9 @@ impl Node {
             (core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         let mine = &all[&me];
+        if self.leaders.slow && !self.leaders.resigned && !self.could_elect(group, mine) {
+            return None;
+        }
         // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.
         let is_copied = self.is_copied(id) && !planted.is(Mutant::UprootCopy);
         let stays = group.chosen || self.is_new_leader(now, group) || is_copied;

@@ -28,6 +28,7 @@
 //! | 12 | the catalog knows of damaged replicas, and has them replaced |
 //! | 13 | a damaged keyspace is dropped amid a move |
 //! | 14 | the log says how far a table in memory has applied it |
+//! | 15 | reads do not wait for the syncs of other writes |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -42,7 +43,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 14;
+pub const LEVEL: u16 = 15;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -148,6 +149,8 @@ pub(crate) const REPAIRS: u16 = 12;
 pub(crate) const DROP_DAMAGED: u16 = 13;
 /// And notes of what a table in memory has applied.
 pub(crate) const APPLIED_IN_MEMORY: u16 = 14;
+/// And questions whose answers wait for no disk.
+pub(crate) const DISKLESS_READS: u16 = 15;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
@@ -155,9 +158,16 @@ pub(crate) const RESTORE: (u16, &str) = (1, "ATOLL RESTORE");
 
 /// Whether a node without levels could not read the packet, and would close the link.
 pub(crate) fn is_news(packet: &Packet) -> bool {
-    use raft::Message::{Quiet, QuietAck, ReadIndex, ReadIndexReply};
+    use raft::Message::{Confirm, Quiet, QuietAck, ReadIndex, ReadIndexReply};
     let of_raft = |message: &raft::Message| {
-        matches!(message, Quiet { .. } | QuietAck { .. } | ReadIndex { .. } | ReadIndexReply { .. })
+        matches!(
+            message,
+            Confirm { .. }
+                | Quiet { .. }
+                | QuietAck { .. }
+                | ReadIndex { .. }
+                | ReadIndexReply { .. }
+        )
     };
     match &packet.content {
         Content::Raft { message, .. } => packet.vouched > Position(0) || of_raft(message),

@@ -24,7 +24,7 @@ use crate::catalog::{CATALOG_GROUP, Change, Move, Stage};
 use crate::gateway::Owner;
 use crate::group::{Asker, Group};
 use crate::message::{GroupId, Replica};
-use crate::proposal::{Body, Operation, Outcome};
+use crate::proposal::{Operation, Outcome};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
@@ -205,9 +205,8 @@ impl Node {
             None | Some(Step::Report) => {}
             Some(Step::Settle) => {
                 let operation = Operation::Settle { epoch: it.epoch };
-                let body = Body { session: None, epoch: 0, operation };
                 // Refused, it is tried again by whoever leads then.
-                let _ = self.propose(now, id, vec![body], out);
+                self.propose_chore(now, id, operation, out);
             }
             Some(Step::HandOver(heir)) => self.leave_to(now, id, heir, out),
             Some(Step::Change { voters, learners }) => {

@@ -15,7 +15,7 @@
 
 use crate::catalog::{CATALOG_GROUP, Change, Stage};
 use crate::message::{Content, Replica};
-use crate::proposal::{Body, Operation};
+use crate::proposal::Operation;
 use crate::quorum::is_leaderless;
 use crate::state::{Node, Timer};
 use protocol::Effects;
@@ -133,8 +133,6 @@ impl Node {
 
     /// Once, if the catalog is led here. Whoever wants the change looks later whether it was made.
     pub(crate) fn propose_change(&mut self, now: Now, change: Change, out: &mut Effects<Node>) {
-        let body =
-            Body { session: None, epoch: 0, operation: Operation::Catalog(Box::new(change)) };
-        let _ = self.propose(now, CATALOG_GROUP, vec![body], out);
+        self.propose_chore(now, CATALOG_GROUP, Operation::Catalog(Box::new(change)), out);
     }
 }

@@ -191,7 +191,9 @@ impl Node {
             self.gateway.surveys.known.insert(group, survey);
         }
         let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
-        if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok()) {
+        if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok())
+            && !self.is_stalled(now, CATALOG_GROUP)
+        {
             self.gateway.surveys.known.clear(); // They will be others.
             let change = Operation::Catalog(Box::new(cut));
             self.request(now, CATALOG_GROUP, (Owner::Nobody, true, change), out);

@@ -59,6 +59,7 @@ mod scripts;
 mod seals;
 mod slices;
 mod slow;
+mod stalls;
 mod steps;
 mod sweep;
 mod tokens;

@@ -8,6 +8,7 @@ use stdx::{NodeId, Position};
 /// The out-parameter of [`Protocol::step`]. Effects are append-only: nothing emitted is edited later.
 pub struct Effects<P: Protocol> {
     pub(crate) reached: Position,
+    pub(crate) durable: Position,
     pub(crate) unwritten: usize,
     pub(crate) links: Vec<(NodeId, Link)>,
     pub(crate) records: Vec<P::Record>,
@@ -49,6 +50,7 @@ impl<P: Protocol> Effects<P> {
     pub fn new(reached: Position) -> Effects<P> {
         Effects {
             reached,
+            durable: Position(0),
             unwritten: 0,
             links: Vec::new(),
             records: Vec::new(),
@@ -63,6 +65,11 @@ impl<P: Protocol> Effects<P> {
     /// The position that the next record will get: all records before it come first in the log.
     pub fn reached(&self) -> Position {
         self.reached
+    }
+
+    /// All records before this position are durable; more may be. What rests on none but these may leave early.
+    pub fn durable(&self) -> Position {
+        self.durable
     }
 
     /// Bytes of the records of earlier steps that wait for the write under way. The host sets no limit: a core that
@@ -121,10 +128,10 @@ impl<P: Protocol> Effects<P> {
         self.sends.push((stamp, to, message));
     }
 
-    /// For a core that holds this one: sets where the next record will go, before a step.
-    pub fn rebase(&mut self, reached: Position) {
+    /// For a core that holds this one: takes over where its log stands, before a step.
+    pub fn rebase<Outer: Protocol>(&mut self, outer: &Effects<Outer>) {
         assert!(self.records.is_empty(), "rebase with records not drained");
-        self.reached = reached;
+        (self.reached, self.durable) = (outer.reached, outer.durable);
     }
 
     /// For a core that holds this one, and for tests: everything emitted, leaving the effects empty.

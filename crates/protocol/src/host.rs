@@ -204,6 +204,7 @@ impl<P: Protocol> Host<P> {
         if self.planted.is(Mutant::NowBeforeBatch) {
             now = self.stale_now.replace(now).unwrap_or(now);
         }
+        self.effects.durable = self.durable;
         let enough = self.staged.bytes_len() + BATCH_BYTES;
         for _ in 0..batch {
             self.stepped += 1;

@@ -42,6 +42,8 @@ pub struct Config {
     pub spools: bool,
     /// The host says when the link to a follower that is behind has room ([`crate::Output::NeedRoom`]).
     pub paces: bool,
+    /// All replicas understand [`crate::Message::Confirm`]. See [`Raft::set_confirms`].
+    pub confirms: bool,
     /// Whether a leader may answer reads by a lease, and the bound on clocks that this rests on.
     pub lease: Option<Drift>,
     /// At most this many reads wait for a leader's confirmation; more are refused.
@@ -88,6 +90,7 @@ impl Config {
             hold_bytes: usize::MAX,
             spools: false,
             paces: false,
+            confirms: true,
             lease: None,
             max_reads: 65_536,
             priority: 0,

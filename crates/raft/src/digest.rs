@@ -53,6 +53,7 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
         (name, progress.matched, progress.round, progress.told, progress.absent).hash(into);
         (progress.priority, progress.catch_up.goal, progress.catch_up.quick).hash(into);
         (progress.fetched, progress.awaits_answer().then_some(progress.sent_after)).hash(into);
+        progress.confirmed.0.hash(into);
         progress.loaded.as_ref().map(|it| (it.0, it.1.len())).hash(into);
         match &progress.flow {
             Flow::Probe { next, asked } => {

@@ -1,6 +1,7 @@
 //! Leader election: sections 3.4, 3.6.1, 4.2.3 (disruptive servers) and 9.6 (pre-vote).
 
 use crate::lease::Lease;
+use crate::sick::Disk;
 use crate::state::{Flow, Leader, Progress, Reader, Reads, Role};
 use crate::step::Handled;
 use crate::thrift::Thrift;
@@ -11,6 +12,8 @@ use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
 
 /// A candidate waits longer by so many of the longest election timeouts at most.
 const MOST_LAPSES: u32 = 3;
+/// Or between so many times as long as its own vote has taken to be durable.
+const SYNCS: (u32, u32) = (3, 9);
 
 impl Raft {
     /// Whether a leader was heard from within the shortest election timeout. Until then nobody else can be
@@ -26,6 +29,9 @@ impl Raft {
             return self.kept.set_hard(term, vote);
         }
         let at = out.persist(Record::Hard { term, vote });
+        if term > self.kept.term {
+            self.term_saved = at.next();
+        }
         self.kept.hard(at, term, vote);
     }
 
@@ -34,6 +40,7 @@ impl Raft {
         assert!(term > self.term, "{term} is no later than {}", self.term);
         self.give_up_leading(out);
         self.term = term;
+        self.term_began = now;
         self.vote = None;
         self.save_hard(out);
         self.role = Role::Follower { leader: None, incoming: None };
@@ -75,7 +82,7 @@ impl Raft {
         }
     }
 
-    pub(crate) fn become_pre_candidate(&mut self, now: Instant, out: &mut Effects<Raft>) {
+    fn become_pre_candidate(&mut self, now: Instant, out: &mut Effects<Raft>) {
         assert!(!self.is_leading(), "a leader does not stand");
         self.heard = None;
         self.arm_election(now);
@@ -173,6 +180,7 @@ impl Raft {
     ) {
         assert!(!self.is_leading(), "a leader does not stand");
         self.term += 1;
+        self.term_began = now;
         self.vote = Some(self.config.id);
         self.save_hard(out);
         self.role = Role::Candidate { granted: NodeSet::new() };
@@ -225,7 +233,29 @@ impl Raft {
     }
 
     pub(crate) fn on_voted(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {
+        if let Role::Candidate { .. } = self.role {
+            self.allow_for_syncs(now);
+        }
         self.count_vote(now, self.config.id, out)
+    }
+
+    /// The election timeout has passed. Who still syncs its term has neither asked nor answered anybody in it, and
+    /// would only spoil that election.
+    pub(crate) fn on_election_timeout(&mut self, now: Instant, out: &mut Effects<Raft>) {
+        if self.term_saved <= out.durable() || self.leader().is_some() {
+            return self.become_pre_candidate(now, out);
+        }
+        self.arm_election(now);
+        self.allow_for_syncs(now);
+    }
+
+    /// The disks of others may be as slow as its own is with this term; and rivals part only by waits that differ by
+    /// more than a vote takes (section 9.2).
+    fn allow_for_syncs(&mut self, now: Instant) {
+        let sync = now.since(self.term_began).min(self.config.election.1 * 2);
+        if sync > self.config.election.0 / 2 {
+            self.deadline = self.deadline.max(now + self.prng.span(sync * SYNCS.0, sync * SYNCS.1));
+        }
     }
 
     fn count_vote(&mut self, now: Instant, from: NodeId, out: &mut Effects<Raft>) -> Handled {
@@ -249,7 +279,7 @@ impl Raft {
         self.role = Role::Leader(Leader {
             followers: self.peers().into_iter().map(progress).collect(),
             own: 0,
-            disk: (0, now),
+            disk: Disk::new(0, now),
             noop: last + 1,
             reads: Reads::default(),
             lease: Lease::default(),

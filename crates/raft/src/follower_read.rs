@@ -114,7 +114,8 @@ impl Raft {
         ticket: u64,
         out: &mut Effects<Raft>,
     ) -> Handled {
-        self.heard_from(from, now)?;
+        // It has not waited for its disk, so it does not count as an answer.
+        self.leader_mut()?.followers.get(&from).ok_or(Ignored::NotAMember)?;
         let accepted = self.admit_read(now, Reader::Follower(from, ticket), out);
         if accepted { Ok(()) } else { Err(Ignored::TooMany) }
     }

@@ -17,7 +17,8 @@
 //! | | what a follower is sent next: room on its link, and loss | `flow` |
 //! | | followers that no commit waits for get entries in batches | `thrift` |
 //! | 3.6.2 | the commit rule | `commit` |
-//! | 6.2, 6.4 | check-quorum, reads without the log | `read` |
+//! | 6.4 | reads without the log, heartbeats | `read` |
+//! | 6.2 | answers that wait for no disk; check-quorum | `confirm` |
 //! | 10.2.1 | a leader whose own disk hangs | `sick` |
 //! | 6.4 | reads at followers | `follower_read` |
 //! | 6.4.1 | leases: reads that ask nobody | `lease` |
@@ -41,7 +42,7 @@
 //! Promises (votes, pre-votes, acknowledgements) leave by `send`, after what they rest on is durable. What a
 //! leader says (AppendEntries, heartbeats, chunks) leaves early: forgetting it contradicts nobody. All outputs
 //! leave early: commits are counted from durable acknowledgements, reads are confirmed by a quorum, the rest are
-//! hints.
+//! hints. So does one answer of a follower, which rests on nothing that is not durable (`confirm`).
 #![no_std]
 #![forbid(unsafe_code)]
 extern crate alloc;
@@ -51,6 +52,7 @@ extern crate std;
 mod commit;
 mod config;
 mod configuration;
+mod confirm;
 mod digest;
 mod election;
 mod entry;

@@ -81,7 +81,7 @@ impl Raft {
     pub(crate) fn answered(&self, leader: &Leader) -> u64 {
         let (planted, me) = (self.config.planted, self.config.id);
         let answered = |id| {
-            let answered = leader.followers.get(&id).map(|progress| progress.round);
+            let answered = leader.followers.get(&id).map(|progress| progress.confirmed.0);
             answered.unwrap_or(if id == me { leader.reads.round } else { 0 })
         };
         if planted.is(Mutant::RoundCountsItselfRemoved) && !self.configuration().votes(me) {
@@ -242,6 +242,7 @@ impl Progress {
             flow: Flow::Probe { next: last + 1, asked: None },
             heard: now,
             round: 0,
+            confirmed: (0, now),
             sent_after: 0,
             has_gap: false,
             told: 0,

@@ -84,6 +84,22 @@ pub enum Message {
         /// How much the follower is wanted as a leader ([`Config::priority`]).
         priority: u8,
     },
+    /// Asks "am I still the leader?" in such a way that the answer need not wait for a disk.
+    Confirm {
+        /// The leader's term.
+        term: u64,
+        /// Counted together with those of heartbeats.
+        round: u64,
+        /// See [`crate::Raft::is_stalled`].
+        stalled: bool,
+    },
+    /// Yes.
+    Confirmed {
+        /// The follower's term.
+        term: u64,
+        /// The round answered.
+        round: u64,
+    },
     /// The commit index, when there is nothing else to carry it. Not answered.
     Commit {
         /// The leader's term.
@@ -186,6 +202,8 @@ wire_enum!(Message, version 1 {
     41 => ReadIndexReply { term, ticket, index },
     42 => Quiet { term, index },
     43 => QuietAck { term, index },
+    44 => Confirm { term, round, stalled },
+    45 => Confirmed { term, round },
 });
 
 impl Message {
@@ -197,12 +215,14 @@ impl Message {
             | Message::AppendAck { .. }
             | Message::AppendReject { .. }
             | Message::HeartbeatAck { .. }
+            | Message::Confirmed { .. }
             | Message::QuietAck { .. }
             | Message::ChunkAck { .. } => true,
             Message::PreVote { .. }
             | Message::Vote { .. }
             | Message::Append { .. }
             | Message::Heartbeat { .. }
+            | Message::Confirm { .. }
             | Message::Commit { .. }
             | Message::Chunk { .. }
             | Message::ReadIndex { .. }
@@ -226,6 +246,8 @@ impl Message {
             | Message::AppendReject { term, .. }
             | Message::Heartbeat { term, .. }
             | Message::HeartbeatAck { term, .. }
+            | Message::Confirm { term, .. }
+            | Message::Confirmed { term, .. }
             | Message::Commit { term, .. }
             | Message::Chunk { term, .. }
             | Message::ChunkAck { term, .. }

@@ -34,6 +34,7 @@
 //! **Safety.** Being quiet changes deadlines only. A quiet follower's `heard` is as old as it is: it refuses votes for
 //! what it promised and no longer; so a lease runs out by itself, and who wakes a follower leaves the promise whole.
 
+use crate::sick::Disk;
 use crate::state::{Flow, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Message, Raft, Request};
@@ -188,7 +189,7 @@ impl Raft {
         if let Ok(leader) = self.leader_mut() {
             let present = leader.followers.values_mut().filter(|progress| !progress.absent);
             present.for_each(|progress| progress.heard = now);
-            leader.disk.1 = now; // Nothing was owed until now.
+            leader.disk = Disk::new(leader.own, now); // Nothing was owed until now.
         }
     }
 

@@ -3,8 +3,7 @@
 use crate::state::{Reader, Role};
 use crate::step::Handled;
 use crate::{Ignored, Message, Output, Raft};
-use alloc::vec::Vec;
-use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
+use protocol::{Effects, Instant, Mutant, NodeId};
 
 impl Raft {
     pub(crate) fn on_read(
@@ -92,33 +91,37 @@ impl Raft {
     pub(crate) fn ask_round(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let current = self.commit_is_current();
         let Ok(leader) = self.leader_mut() else { return };
-        if current && leader.reads.asked.is_empty() && !leader.reads.waiting.is_empty() {
-            let enough = self.enough();
-            self.round(now, &enough, out);
+        if !current || !leader.reads.asked.is_empty() || leader.reads.waiting.is_empty() {
+            return;
         }
+        self.begin_round(now);
+        for peer in self.enough() {
+            if self.config.confirms {
+                self.ask_to_confirm(now, peer, out);
+            } else {
+                self.send_heartbeat(peer, out);
+            }
+        }
+        self.confirm_reads(now, out);
     }
 
-    /// Whom to ask for a read: as many followers as make a majority with this leader, those heard last first. If one of
-    /// them does not answer, the read rides on the next heartbeat, which asks everybody. Half of the messages of a
-    /// round confirm nothing otherwise. With leases a round is rare, and everybody's promise is welcome.
-    fn enough(&self) -> NodeSet {
-        let (me, in_force) = (self.config.id, self.configuration());
-        let few = self.config.lease.is_none() && !in_force.is_joint() && in_force.votes(me);
-        let Some(leader) = self.leads().filter(|_| few) else { return self.peers() };
-        let followers = leader.followers.iter().filter(|(id, _)| in_force.votes(**id));
-        let mut latest: Vec<_> = followers.map(|(id, progress)| (progress.heard, *id)).collect();
-        latest.sort_unstable_by(|a, b| b.cmp(a));
-        latest.truncate(protocol::quorum::majority(in_force.voters.len()) - 1);
-        latest.into_iter().map(|(_, id)| id).collect()
-    }
-
-    /// Tells all followers that this replica leads.
+    /// Tells all followers that this replica leads. Neither reads nor check-quorum are left to wait for their disks.
     pub(crate) fn heartbeat(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        self.round(now, &self.peers(), out);
+        let Some(leader) = self.leads() else { return };
+        let is_urgent =
+            !leader.reads.asked.is_empty() || !self.disks_answer(now, self.config.election.1 / 2);
+        self.begin_round(now);
+        for peer in self.peers() {
+            self.send_heartbeat(peer, out);
+            if is_urgent && self.config.confirms {
+                self.ask_to_confirm(now, peer, out);
+            }
+        }
+        self.confirm_reads(now, out);
     }
 
-    /// One round of heartbeats; reads that wait ride on it.
-    fn round(&mut self, now: Instant, asked: &NodeSet, out: &mut Effects<Raft>) {
+    /// Reads that wait ride on it.
+    fn begin_round(&mut self, now: Instant) {
         let (commit, current) = (self.commit, self.commit_is_current());
         let Role::Leader(leader) = &mut self.role else { return };
         leader.reads.round += 1;
@@ -128,22 +131,22 @@ impl Raft {
             let reads = core::mem::take(&mut leader.reads.waiting);
             leader.reads.asked.push_back((round, commit, reads));
         }
-        for peer in asked.iter() {
-            let (term, commit) = (self.term, self.commit_for(peer, commit));
-            let followers = &mut self.leader_mut().expect("just seen").followers;
-            let progress = followers.get_mut(&peer).expect("a follower for each peer");
-            // No further than the follower is known to match: what it holds beyond may not be the same.
-            let commit = commit.min(progress.matched);
-            progress.told = progress.told.max(commit);
-            // Early: it says only that this replica led when it was sent, by a term that is durable.
-            out.send_early(peer, Message::Heartbeat { term, commit, round });
-        }
-        self.confirm_reads(now, out);
+    }
+
+    fn send_heartbeat(&mut self, peer: NodeId, out: &mut Effects<Raft>) {
+        let (term, commit) = (self.term, self.commit_for(peer, self.commit));
+        let leader = self.leader_mut().expect("it has begun a round");
+        let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
+        // No further than the follower is known to match: what it holds beyond may not be the same.
+        let commit = commit.min(progress.matched);
+        progress.told = progress.told.max(commit);
+        // Early: it says only that this replica led when it was sent, by a term that is durable.
+        out.send_early(peer, Message::Heartbeat { term, commit, round: leader.reads.round });
     }
 
     /// Answers the reads whose round a majority has answered: no later leader can have been elected, and so
     /// nothing committed elsewhere, before those answers were sent. The lease runs from that round, too.
-    fn confirm_reads(&mut self, now: Instant, out: &mut Effects<Raft>) {
+    pub(crate) fn confirm_reads(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let Role::Leader(leader) = &self.role else { return };
         let confirmed = self.answered(leader);
         let Role::Leader(leader) = &mut self.role else { return };
@@ -170,7 +173,7 @@ impl Raft {
         self.follow(now, from)?;
         self.commit_as_told(commit, out);
         self.ask_again(now, from, out);
-        // Not early: it says that this replica is in the leader's term, which must be durable.
+        // Not early: it says that this replica is in the leader's term, which must be durable; and that its disk works.
         let (term, priority) = (self.term, self.priority(now));
         out.send(from, Message::HeartbeatAck { term, round, priority });
         Ok(())
@@ -190,6 +193,7 @@ impl Raft {
         let patience = self.config.election.0;
         let progress = self.heard_from(from, now)?;
         progress.round = progress.round.max(round);
+        progress.confirm(round, now);
         progress.priority = priority;
         progress.end_round(progress.matched, last, now, patience);
         self.notice_loss(from, now, out);
@@ -201,7 +205,8 @@ impl Raft {
 
     /// The leader's deadline: check-quorum (section 6.2), then a round.
     pub(crate) fn on_heartbeat_due(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        if !self.reached(&self.heard_lately(now)) || self.leads_without_disk(now) {
+        self.watch_disk(now);
+        if !self.has_quorum(now) || self.leads_without_disk(now) {
             return self.step_down(now, out);
         }
         self.note_stored(now);

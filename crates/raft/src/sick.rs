@@ -8,32 +8,60 @@
 use crate::Raft;
 use crate::state::Leader;
 use protocol::{Instant, Mutant, NodeSet};
+use stdx::Duration;
 
 /// So many of the longest election timeouts without a durable step, while entries wait, are too many: far above
 /// what a slow disk takes for one sync.
 const PATIENCE: u32 = 4;
 
+/// A leader's own disk, as of its last heartbeat.
+#[derive(Clone, Debug)]
+pub(crate) struct Disk {
+    /// How far it was.
+    upto: u64,
+    /// Since when it has owed the next step; and since when a majority without it has been further.
+    owes: Instant,
+    trails: Instant,
+}
+
+impl Disk {
+    pub(crate) fn new(upto: u64, now: Instant) -> Disk {
+        Disk { upto, owes: now, trails: now }
+    }
+}
+
 impl Leader {
-    /// Since when its own disk has owed it the same step; none if it owes nothing.
-    fn owes_since(&mut self, last: u64, now: Instant) -> Option<Instant> {
-        if self.own == last || self.disk.0 != self.own {
-            self.disk = (self.own, now);
-        }
-        (self.own < last).then_some(self.disk.1)
+    /// Since when its own disk has owed it the same step, of a log that ends at `last`.
+    pub(crate) fn owed_since(&self, last: u64) -> Option<Instant> {
+        assert!(self.disk.upto <= self.own, "a disk goes back");
+        (self.own < last && self.disk.upto == self.own).then_some(self.disk.owes)
     }
 }
 
 impl Raft {
-    /// Whether this leader should let another lead: its disk hangs, and a majority of the voters, without it, is
-    /// ahead of that disk. Without such a majority nobody could take over, and what it does is still right.
-    pub(crate) fn leads_without_disk(&mut self, now: Instant) -> bool {
-        let last = self.log.last().index;
-        let (patience, planted) = (self.config.election.1 * PATIENCE, self.config.planted);
-        let Ok(leader) = self.leader_mut() else { return false };
-        let Some(since) = leader.owes_since(last, now) else { return false };
-        let own = leader.own;
-        let ahead = leader.followers.iter().filter(|(_, follower)| follower.matched > own);
+    /// A disk that owes one step for so long hangs.
+    pub(crate) fn disk_patience(&self) -> Duration {
+        self.config.election.1 * PATIENCE
+    }
+
+    /// At the leader's deadline.
+    pub(crate) fn watch_disk(&mut self, now: Instant) {
+        let Some(leader) = self.leads() else { return };
+        let ahead = leader.followers.iter().filter(|(_, it)| it.matched > leader.own);
         let ahead: NodeSet = ahead.map(|(id, _)| *id).collect();
-        now.since(since) >= patience && self.reached(&ahead) && !planted.is(Mutant::LeadWithoutDisk)
+        let (trails, last) = (self.reached(&ahead), self.log.last().index);
+        let leader = self.leader_mut().expect("just seen");
+        if leader.owed_since(last).is_none() {
+            leader.disk = Disk::new(leader.own, now);
+        } else if !trails {
+            leader.disk.trails = now;
+        }
+    }
+
+    /// Whether this leader should let another lead: its disk hangs, and all that time a majority of the voters, without
+    /// it, has been ahead of that disk. Where all disks stall together, the last to come back is no worse for it.
+    pub(crate) fn leads_without_disk(&self, now: Instant) -> bool {
+        self.leads().is_some_and(|it| now.since(it.disk.trails) >= self.disk_patience())
+            && !self.config.planted.is(Mutant::LeadWithoutDisk)
     }
 }

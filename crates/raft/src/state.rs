@@ -5,6 +5,7 @@ use crate::lease::Lease;
 use crate::log::Log;
 use crate::quiet::Rest;
 use crate::recover::Kept;
+use crate::sick::Disk;
 use crate::thrift::Thrift;
 use crate::witness::Forgettable;
 use crate::{Config, Ignored, LogId, Mark, Output};
@@ -20,6 +21,10 @@ pub struct Raft {
     pub(crate) config: Config,
     /// currentTerm, persisted before anything that names it is sent.
     pub(crate) term: u64,
+    /// Where the node's log ended with the first record that has this term; 0 if it was recovered.
+    pub(crate) term_saved: Position,
+    /// When that was written.
+    pub(crate) term_began: Instant,
     /// votedFor in `term`, persisted before the vote is sent.
     pub(crate) vote: Option<NodeId>,
     pub(crate) log: Log,
@@ -47,6 +52,8 @@ pub struct Raft {
     pub(crate) prefers_from: Instant,
     /// Until when it does not ask for leadership by its priority: its host asked it to step down.
     pub(crate) rests_until: Instant,
+    /// Until when it goes by its leader's word that the group [`Raft::is_stalled`].
+    pub(crate) stalled_until: Instant,
     pub(crate) prng: Prng,
     /// Where the records still needed stand in the node's log.
     pub(crate) kept: Kept,
@@ -91,8 +98,7 @@ pub(crate) struct Leader {
     pub(crate) followers: BTreeMap<NodeId, Box<Progress>>,
     /// How far its own disk is.
     pub(crate) own: u64,
-    /// How far it was at some heartbeat, and when that was first seen or nothing was owed.
-    pub(crate) disk: (u64, Instant),
+    pub(crate) disk: Disk,
     /// The entry that opened its term: until it is committed, the commit index may be stale (section 6.4).
     pub(crate) noop: u64,
     pub(crate) reads: Reads,
@@ -133,10 +139,12 @@ pub(crate) struct Progress {
     /// matchIndex: durable there and equal to the leader's log.
     pub(crate) matched: u64,
     pub(crate) flow: Flow,
-    /// When it last answered.
+    /// When it last answered from behind its disk.
     pub(crate) heard: Instant,
     /// The latest heartbeat round it answered.
     pub(crate) round: u64,
+    /// The latest round that it answered in either way, and when it first did.
+    pub(crate) confirmed: (u64, Instant),
     /// The latest that had begun when it was last sent entries or a chunk.
     pub(crate) sent_after: u64,
     /// It has rejected entries, and has passed over none in silence since: it takes what it lacks.
@@ -209,12 +217,14 @@ impl Raft {
         assert!(config.heartbeat < config.election.0, "heartbeats rarer than elections");
         let mut raft = Raft {
             term: kept.term,
+            term_saved: Position(0),
             vote: kept.vote,
             commit: log.mark().index,
             log,
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
             lapses: 0,
+            term_began: now,
             pinned: u64::MAX,
             old: crate::log::Old::NONE,
             deadline: now,
@@ -225,6 +235,7 @@ impl Raft {
             questions: Questions::new(&prng),
             prefers_from: now,
             rests_until: now,
+            stalled_until: now,
             prng,
             told: (kept.term, None, false),
             kept,
@@ -443,7 +454,11 @@ impl Raft {
             let matched = progress.matched;
             assert!(matched <= last.index, "{id} matches {matched} > {}", last.index);
             assert!(progress.told <= self.commit, "{id} was told what is not committed");
-            assert!(progress.round <= leader.reads.round, "{id} answered a round that is none");
+            assert!(progress.round <= progress.confirmed.0, "{id} answered and did not confirm");
+            assert!(
+                progress.confirmed.0 <= leader.reads.round,
+                "{id} answered a round that is none"
+            );
             assert!(progress.sent_after <= leader.reads.round, "{id}: sent in the future");
             match &progress.flow {
                 Flow::Probe { next, .. } | Flow::Replicate { next, .. } => {

@@ -111,6 +111,10 @@ impl Raft {
             Message::HeartbeatAck { round, priority, .. } => {
                 self.on_heartbeat_ack(now, from, (round, priority), out)
             }
+            Message::Confirm { round, stalled, .. } => {
+                self.on_confirm(now, from, (round, stalled), out)
+            }
+            Message::Confirmed { round, .. } => self.on_confirmed(now, from, round, out),
             Message::Commit { commit, .. } => self.on_commit(now, from, commit, out),
             Message::Chunk { transfer, mark, seq, bytes, last, .. } => {
                 self.on_chunk(now, from, (transfer, seq), mark, (bytes, last), out)
@@ -183,6 +187,7 @@ impl Raft {
             Message::Vote { .. } => out.send(from, Message::VoteReply { term, granted: false }),
             Message::Append { .. }
             | Message::Heartbeat { .. }
+            | Message::Confirm { .. }
             | Message::Commit { .. }
             | Message::Quiet { .. }
             | Message::Chunk { .. }
@@ -195,6 +200,7 @@ impl Raft {
             | Message::AppendAck { .. }
             | Message::AppendReject { .. }
             | Message::HeartbeatAck { .. }
+            | Message::Confirmed { .. }
             | Message::ChunkAck { .. }
             | Message::ReadIndex { .. }
             | Message::ReadIndexReply { .. }
@@ -215,7 +221,7 @@ impl Raft {
         }
         match self.role {
             Role::Follower { .. } | Role::PreCandidate { .. } | Role::Candidate { .. } => {
-                self.become_pre_candidate(now, out);
+                self.on_election_timeout(now, out);
             }
             Role::Leader(_) => self.on_heartbeat_due(now, out),
         }

@@ -1,6 +1,4 @@
-//! Named bugs. A simulator finds only what a check states: each of these must be found by a check that does
-//! not name it, and fault-free seeds must stay green with it. Planted through configuration by tests;
-//! compiled out without the feature `mutants`.
+//! Named bugs, which tests plant (`planted`).
 
 /// A bug on one line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -493,6 +491,8 @@ pub enum Mutant {
     TransferPaysForLog,
     /// node: writers do not give way to a learner that does not gain on them.
     OutrunLearner,
+    /// leaderless, abd: a replica says what it holds of a key before that is durable.
+    AnswerBeforeSync,
     /// explorer: states that differ only in what is in flight count as one.
     ForgetFlight,
     /// explorer: a crash keeps the write that was under way.

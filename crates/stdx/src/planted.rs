@@ -1,4 +1,7 @@
 //! How a test hands a [`Mutant`] to the code that has it.
+//!
+//! A simulator finds only what a check states: each must be found by a check that does not name it, and fault-free
+//! seeds must stay green with it. All are compiled out without the feature `mutants`.
 
 use crate::Mutant;
 

@@ -133,6 +133,14 @@ impl Run<'_> {
         Ok(())
     }
 
+    fn count_expiry(&mut self, error: &str) {
+        let refused = error.starts_with("CLUSTERDOWN");
+        self.counters
+            .add("deadlines that expired", u64::from(refused || error.starts_with("UNKNOWN")));
+        self.counters
+            .add("refused for stalled disks", u64::from(refused && error.contains("do not sync")));
+    }
+
     /// What one reply means.
     fn learn(&mut self, client: usize, pending: &Pending, reply: &Reply) -> Result<(), String> {
         if let Reply::Error(text) = reply {
@@ -146,8 +154,7 @@ impl Run<'_> {
                 Refusal::Invalid => "answered invalid",
             };
             self.counters.add(kind, 1);
-            let expired = text.starts_with("CLUSTERDOWN") || text.starts_with("UNKNOWN");
-            self.counters.add("deadlines that expired", u64::from(expired));
+            self.count_expiry(text);
         }
         let mut count = |name| {
             self.counters.add(name, u64::from(!reply.is_error()));

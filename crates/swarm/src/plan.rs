@@ -56,6 +56,10 @@ impl Plan {
         if options.narrow {
             faults = schedule::narrowed(faults, draw.setup.world.nodes, &mut prng.fork(10));
         }
+        if options.stalls {
+            faults.extend(schedule::stalls(&draw.setup, &mut prng.fork(11)));
+            faults.sort_by_key(|(at, _)| *at);
+        }
         let mut requests = requests(&draw, &prng);
         if draw.moves {
             // Of fewer replicas none may be lost.

@@ -1,7 +1,7 @@
 //! Faults that come by a schedule of their own, not by a nemesis.
 
-use crate::setup::Profile;
-use sim::Fault;
+use crate::setup::{Profile, Setup};
+use sim::{Fault, Spread};
 use stdx::{Duration, NodeId, Prng};
 
 const fn ms(millis: u64) -> Duration {
@@ -102,4 +102,29 @@ pub(crate) fn narrowed(
         all.extend(narrow(at).filter(|_| heals));
     }
     all
+}
+
+/// Again and again most disks stall together, as on shared storage: for a part of an election timeout, or for many.
+pub(crate) fn stalls(setup: &Setup, prng: &mut Prng) -> Vec<(Duration, Fault)> {
+    let timeout = setup.node.election.1;
+    let (mut faults, mut at) = (Vec::new(), Duration::ZERO);
+    let long = timeout * 6 + setup.node.request_timeout * 2;
+    while at < setup.length {
+        at += prng.span(timeout, timeout * 8);
+        let sync = *prng.pick(&[timeout / 2, timeout * 2, timeout * 6, long]);
+        let lasts = prng.span(timeout, timeout * 4);
+        if at + lasts + sync > setup.length {
+            continue;
+        }
+        let usual = setup.world.disk.sync;
+        let slow = Spread { min: sync * 3 / 4, max: sync, slow: sync, ..usual };
+        for node in (1..=setup.world.nodes).filter(|_| prng.chance(4, 5)).map(NodeId) {
+            faults.extend([
+                (at, Fault::SlowDisk(node, slow)),
+                (at + lasts, Fault::SlowDisk(node, usual)),
+            ]);
+        }
+        at += lasts + sync;
+    }
+    faults
 }

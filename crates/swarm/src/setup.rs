@@ -167,6 +167,8 @@ pub struct Options {
     pub rebuilds: bool,
     /// Whether links carry little, beside what else goes wrong; never drawn.
     pub narrow: bool,
+    /// Whether disks stall together, likewise.
+    pub stalls: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -191,6 +193,7 @@ impl Default for Options {
             witness_replica: false,
             rebuilds: false,
             narrow: false,
+            stalls: false,
             pace: None,
             witness: true,
             story: 0,
@@ -215,6 +218,11 @@ impl Options {
     /// The same worlds, with narrow links and any profile.
     pub fn narrow(seed: u64) -> Options {
         Options { profile: None, narrow: true, ..Options::rot(seed) }
+    }
+
+    /// Or with disks that stall together.
+    pub fn stalls(seed: u64) -> Options {
+        Options { profile: None, stalls: true, ..Options::rot(seed) }
     }
 
     /// The same worlds, with logs that are scrubbed.

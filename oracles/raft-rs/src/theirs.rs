@@ -122,8 +122,10 @@ impl Theirs {
             }
             // DIFFERENCE: who stands already ignores it, ours stands anew. So it says only that the leader lives; that the
             // receiver stands, [`crate::twin`] tells.
-            Message::TimeoutNow { .. } => MessageType::MsgHeartbeat,
-            Message::HeartbeatAck { .. } => MessageType::MsgHeartbeatResponse,
+            Message::TimeoutNow { .. } | Message::Confirm { .. } => MessageType::MsgHeartbeat,
+            Message::HeartbeatAck { .. } | Message::Confirmed { .. } => {
+                MessageType::MsgHeartbeatResponse
+            }
             Message::Chunk { .. }
             | Message::ChunkAck { .. }
             | Message::ReadIndex { .. }

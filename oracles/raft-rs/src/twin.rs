@@ -51,7 +51,7 @@ impl Protocol for Twin {
     }
 
     fn step(&mut self, now: Now, input: Input<Twin>, out: &mut Effects<Twin>) {
-        self.effects.rebase(out.reached());
+        self.effects.rebase(out);
         let input = match input {
             Input::Message { from, message } => Input::Message { from, message },
             Input::Request(request) => Input::Request(request),

@@ -25,12 +25,14 @@ pub(super) enum Worlds {
     Misreads,
     /// Links carry little.
     Narrow,
+    /// Disks stall together.
+    Stalls,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 8] = [
+    const NAMED: [(Worlds, &str); 9] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -38,6 +40,7 @@ impl Worlds {
         (Worlds::Rot, "--rot"),
         (Worlds::Misreads, "--misreads"),
         (Worlds::Narrow, "--narrow"),
+        (Worlds::Stalls, "--stalls"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -58,6 +61,9 @@ impl Worlds {
         }
         if self == Worlds::Narrow {
             return Options::narrow(seed);
+        }
+        if self == Worlds::Stalls {
+            return Options::stalls(seed);
         }
         if self == Worlds::Large {
             let workload = if seed % 4 == 3 { Workload::Collections } else { Workload::Bulk };
@@ -98,6 +104,7 @@ impl Worlds {
             Worlds::Misreads => {
                 [&MEMBERS[..], &["segments vacated", "crashes amid vacating"]].concat()
             }
+            Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }

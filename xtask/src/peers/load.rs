@@ -25,6 +25,8 @@ pub(crate) enum Load {
     Away(usize),
     /// kvload: linearizable reads.
     Get(usize),
+    /// kvload: half and half.
+    Mixed(usize),
     /// redis-benchmark, 50 connections: its test and how many requests each sends at once.
     Bench(&'static str, usize),
 }
@@ -35,6 +37,7 @@ impl fmt::Display for Load {
             Load::Put(clients) => write!(f, "SET, {clients} clients"),
             Load::Away(clients) => write!(f, "SET through a follower, {clients} clients"),
             Load::Get(clients) => write!(f, "GET, {clients} clients"),
+            Load::Mixed(clients) => write!(f, "GET and SET, {clients} clients"),
             Load::Bench(test, pipeline) => write!(f, "{} -P {pipeline}", test.to_uppercase()),
         }
     }
@@ -111,6 +114,7 @@ pub(crate) fn run(tools: &Tools, system: &System, load: Load, secs: f64) -> Resu
         Load::Bench(test, pipeline) => return bench(system, test, pipeline, secs),
         Load::Put(clients) | Load::Away(clients) => ("put", clients),
         Load::Get(clients) => ("get", clients),
+        Load::Mixed(clients) => ("mixed", clients),
     };
     let mut command = kvload(tools, system, matches!(load, Load::Away(_)));
     let pids: Vec<String> = system.pids.iter().map(ToString::to_string).collect();

@@ -1,7 +1,7 @@
 //! What is compared with what, and what was asked of it (issue 4, "Fast"; its "must" column is that of
 //! shared/reference/baselines.md section 6).
 
-use super::load::Load::{self, Away, Bench, Get, Put};
+use super::load::Load::{self, Away, Bench, Get, Mixed, Put};
 use super::load::Sample;
 use std::collections::BTreeMap;
 
@@ -88,6 +88,7 @@ const ROWS: &[Row] = {
         (("atoll", "zookeeper"), Put(64), Throughput, 5.0, 7.0),
         (("atoll", "nats"), Put(64), Throughput, 1.8, 2.5),
         (("atoll", "etcd"), Get(64), Throughput, 6.0, 7.0),
+        (("atoll", "etcd"), Mixed(16), Throughput, FREE, FREE),
         (("atoll-lease", "etcd"), Get(64), Throughput, 6.0, 9.0),
         (("atoll", "redis-cluster"), Bench("set", 16), Throughput, 0.6, 0.85),
         (("atoll-lease", "redis-cluster"), Bench("get", 16), Throughput, 1.5, 2.0),

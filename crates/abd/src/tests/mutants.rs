@@ -18,12 +18,13 @@ std::thread_local! {
 /// The most seeds any of them may need.
 const BUDGET: u64 = 300;
 
-const MUTANTS: [Mutant; 9] = [
+const MUTANTS: [Mutant; 10] = [
     Mutant::SkipWriteBack,
     Mutant::TagUnasked,
     Mutant::ShareTags,
     Mutant::KeepOlderVersion,
     Mutant::StoredBeforeSync,
+    Mutant::AnswerBeforeSync,
     Mutant::ForgetSeal,
     Mutant::OpenUnsealed,
     Mutant::CountOldAnswers,

@@ -109,7 +109,7 @@ impl Shop {
         let (context, key) = (number as u64, Bytes::from(KEY));
         if self.prng.chance(1, 4) {
             let floor = writer.saw.iter().copied().collect();
-            let read = Request::Read { context, key, answers: 1, at_once: 0, floor };
+            let read = Request::Read { context, key, answers: 1, at_once: 0, floor, alone: false };
             self.world.request(node, read);
             return;
         }

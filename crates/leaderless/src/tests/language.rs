@@ -102,6 +102,7 @@ impl Language for Words {
             ["write", key, value, rest @ ..] => write(key, Some(value), rest)?,
             ["delete", key, rest @ ..] => write(key, None, rest)?,
             ["read", key, rest @ ..] => Request::Read {
+                alone: rest.contains(&"alone"),
                 context: 0,
                 key: key.as_bytes().into(),
                 answers: size(options(rest).get("answers").unwrap_or(&"2"))?,

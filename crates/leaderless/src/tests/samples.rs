@@ -23,7 +23,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
     known.merge(&Known::write(dot(2, ticket + 6), tombstone, &clock));
     let part = Part { depth: 1, prefix: 200 };
     let messages = vec![
-        Message::Read { ticket, key: key.clone() },
+        Message::Read { ticket, key: key.clone(), alone: false },
         Message::Answer {
             ticket,
             known: known.clone(),
@@ -73,5 +73,6 @@ fn bytes_are_pinned() {
     made.push(line(&Message::List { ticket, first: 5, most: 10 }));
     let (clock, keys) = (Dots::default(), vec![(b"cart:7".as_slice().into(), Known::default())]);
     made.push(line(&Message::Listed { ticket, last: 1 << 50, clock, keys }));
+    made.push(line(&Message::Read { ticket, key: b"cart:7".as_slice().into(), alone: true }));
     golden::check(&made);
 }

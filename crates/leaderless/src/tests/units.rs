@@ -142,7 +142,7 @@ fn nonsense(prng: &mut Prng) -> Message {
     let known = Known { standing: clock::ByDot::one(dot, version), seen: clock.clone() };
     let (part, settled) = (Part { depth: some, prefix: some }, some);
     match prng.below(11) {
-        0 => Message::Read { ticket, key },
+        0 => Message::Read { ticket, key, alone: ticket.is_multiple_of(2) },
         1 => Message::Answer {
             ticket,
             known,

@@ -327,7 +327,9 @@ impl Trial {
             let (answers, at_once) =
                 (self.sort.answers, if context.is_multiple_of(4) { 9 } else { 0 });
             let floor = self.sessions[client].floor(Guarantees::ALL);
-            self.world.request(node, Request::Read { context, key, answers, at_once, floor });
+            let alone = context.is_multiple_of(3);
+            self.world
+                .request(node, Request::Read { context, key, answers, at_once, floor, alone });
             return;
         }
         let read = self.saw.remove(&(client, key.clone()));
@@ -530,7 +532,8 @@ impl Trial {
             self.waiting.insert(context, wait);
             let owned = self.catalog.owners.len();
             let (answers, at_once, floor) = (owned, 0, Dots::default());
-            self.world.request(at, Request::Read { context, key, answers, at_once, floor });
+            self.world
+                .request(at, Request::Read { context, key, answers, at_once, floor, alone: false });
             self.settle();
         }
     }
@@ -613,7 +616,7 @@ fn equal_seeds_give_equal_runs() {
     assert_ne!(digest(7), digest(8));
 }
 
-pub(super) const MUTANTS: [Mutant; 13] = [
+pub(super) const MUTANTS: [Mutant; 14] = [
     Mutant::AnswerBeforeRepair,
     Mutant::HintReplacesHint,
     Mutant::IgnoreAge,
@@ -623,6 +626,7 @@ pub(super) const MUTANTS: [Mutant; 13] = [
     Mutant::SkipReadRepair,
     Mutant::HintAsNewWrite,
     Mutant::StoredBeforeSync,
+    Mutant::AnswerBeforeSync,
     Mutant::IgnoreContext,
     Mutant::AdoptClockEarly,
     Mutant::BuryEarly,

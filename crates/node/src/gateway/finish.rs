@@ -370,6 +370,9 @@ impl Node {
         if let Some(nodes) = lost.and_then(super::show::damaged) {
             return format!("no quorum: keyspace {name} is damaged beyond repair (nodes: {nodes})");
         }
+        if self.is_stalled(now, group) {
+            return format!("no quorum: too many disks of keyspace {name} do not sync");
+        }
         let seen = self.groups.get(&group).map(|group| (group.leader_node(), group.quorum(now)));
         match seen {
             Some((_, (heard, of, needs))) if heard < needs => {

@@ -120,6 +120,11 @@ impl Node {
             self.submit_abroad(now, number, out);
             return;
         };
+        // Clients only: that one waits no more must not be overtaken by what it waited for.
+        let is_new = write && !op.sent && matches!(op.owner, Owner::Conn(..));
+        if is_new && group.raft.is_stalled(now.mono) {
+            return; // It has not left this node: if its time runs out, it is known not to be done.
+        }
         let leading = group.raft.is_leading();
         // A second try goes to the leader: the first one may have been lost on its way there.
         let here = op.here

@@ -31,3 +31,15 @@ fn a_rest_is_bounded_and_a_learner_that_gained_nothing_is_tried_again() {
     assert_eq!([rest(10_000, 10_010), rest(59_000, 59_010), rest(60_000, 60_010)], [None; 3]);
     assert_eq!(rest(60_010, 60_020), Some(at(60_050)));
 }
+
+/// Or for dozens of rounds a write would wait for three syncs.
+#[test]
+fn rounds_overlap_as_soon_as_disks_have_become_slow() {
+    let mut rounds = Rounds { shortest: Some(Duration::from_micros(300)), ..Rounds::default() };
+    let slow = Instant(200_000_000);
+    rounds.under_way = [(1, Instant(0), 0), (3, slow, 0), (5, slow, 0)].into();
+    rounds.committed(slow, 1);
+    assert!(rounds.may_begin(1, 1));
+    rounds.committed(slow + Duration::from_micros(300), 3);
+    assert!(!rounds.may_begin(1, 3));
+}

@@ -322,7 +322,8 @@ impl Node {
                 let answers = options.answers.unwrap_or(r.into());
                 let floor = self.floor_of(number, group);
                 let at_once = options.at_once.unwrap_or(0);
-                let read = Request::Read { context, key, answers, at_once, floor };
+                let alone = self.reads_alone(number, group);
+                let read = Request::Read { context, key, answers, at_once, floor, alone };
                 return Word::Versions(Input::Request(read));
             }
             Task::Set { value, expires } => (Some(value.clone()), *expires),

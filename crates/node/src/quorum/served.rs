@@ -202,7 +202,7 @@ impl Step<'_> {
         effects: &mut Effects<P>,
         out: &mut Effects<Node>,
     ) -> bool {
-        effects.rebase(out.reached());
+        effects.rebase(out);
         core.step(self.now, input, effects);
         core.check();
         let (group, from, identity) = (self.info.group, self.info.replica, self.identity);
@@ -224,8 +224,10 @@ impl Step<'_> {
                 Err(packet) => out.forward(stamp, to, packet),
             }
         }
+        // An early answer rests on records as well.
+        let vouched = self.vouching.upto(out.reached()).min(out.durable());
         for (to, message) in drained.early_sends {
-            match Parcel::of(self.now.mono, packet(to, message, Position(0)), true) {
+            match Parcel::of(self.now.mono, packet(to, message, vouched), true) {
                 Ok(parcel) => self.parcels.push_back(parcel),
                 Err(packet) => out.send_early(to, packet), // The core argued for it.
             }

@@ -112,6 +112,11 @@ impl Node {
         Some((guarantees(promised.with(*chosen)), met.entry(group).or_default()))
     }
 
+    /// Whether no session hears what the answer to a read has seen of other keys.
+    pub(super) fn reads_alone(&mut self, number: u64, group: GroupId) -> bool {
+        self.level >= crate::level::DISKLESS_READS && self.session_of(number, group).is_none()
+    }
+
     /// What a read must not miss.
     pub(super) fn floor_of(&mut self, number: u64, group: GroupId) -> Dots {
         let Some((has, session)) = self.session_of(number, group) else { return Dots::default() };

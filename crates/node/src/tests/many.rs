@@ -19,6 +19,7 @@ fn answer(content: &Content) -> Option<Content> {
         Message::Heartbeat { term, round, .. } => {
             Message::HeartbeatAck { term: *term, round: *round, priority: 0 }
         }
+        Message::Confirm { term, round, .. } => Message::Confirmed { term: *term, round: *round },
         Message::Quiet { term, index } => Message::QuietAck { term: *term, index: *index },
         _ => return None,
     };

@@ -271,8 +271,8 @@ fn leaders_are_elected_though_two_syncs_outlast_an_election_timeout() {
     assert_eq!(cluster.leaders().len(), 10);
 }
 
-const VERSIONS: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
-const REGISTERS: &str = "CONSISTENCY linearizable REPLICATION abd N=3";
+pub(super) const VERSIONS: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
+pub(super) const REGISTERS: &str = "CONSISTENCY linearizable REPLICATION abd N=3";
 
 impl Cluster {
     /// With keyspaces over quorums; both links to the third node are narrow, and the first leads `default`.

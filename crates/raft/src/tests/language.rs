@@ -205,6 +205,10 @@ impl Language for Words {
             Message::ReadIndexReply { term, index, .. } => {
                 format!("ReadIndexReply t{term} index {index}")
             }
+            Message::Confirm { term, round, stalled } => {
+                format!("Confirm t{term} round {round}{}", if *stalled { ", stalled" } else { "" })
+            }
+            Message::Confirmed { term, round } => format!("Confirmed t{term} round {round}"),
             Message::Quiet { term, index } => format!("Quiet t{term} at {index}"),
             Message::QuietAck { term, index } => format!("QuietAck t{term} at {index}"),
             Message::TimeoutNow { term } => format!("TimeoutNow t{term}"),

@@ -266,6 +266,7 @@ impl Trial {
                     self.world.inject(from, to, message);
                 }
                 14..40 => self.restart(node),
+                44 if self.prng.chance(1, 8) => self.hear_of_later_term(node),
                 _ => {}
             }
         }
@@ -287,6 +288,20 @@ impl Trial {
         let node = *self.prng.pick(&self.nodes);
         if self.clock >= self.idle || self.idle < u64::MAX && self.prng.chance(1, 100) {
             self.ask(node);
+        }
+    }
+
+    /// As if another had stood in vain, unheard by all else: by chance that is rare.
+    fn hear_of_later_term(&mut self, node: NodeId) {
+        let (Some(core), from) = (self.world.core(node), *self.prng.pick(&self.nodes)) else {
+            return;
+        };
+        if from != node {
+            self.world.inject(
+                from,
+                node,
+                Message::PreVoteReply { term: core.term() + 1, granted: false },
+            );
         }
     }
 
@@ -451,6 +466,11 @@ impl Trial {
             core.lease_holds(self.world.now(*id).expect("a node").mono)
         };
         for (a, holder) in self.nodes.iter().filter_map(core).filter(leases) {
+            let is_free = |(id, core): &(NodeId, &Raft)| {
+                !core.leader_is_alive(self.world.now(*id).expect("a node").mono)
+            };
+            let free = self.nodes.iter().filter_map(core).filter(is_free).map(|it| it.0).collect();
+            assert!(self.changes || !holder.reached(&free), "{a} has a lease, {free:?} would vote");
             for (b, other) in self.nodes.iter().filter_map(core) {
                 let later = other.is_leading() && other.term() > holder.term();
                 assert!(!later, "{b} leads a later term while {a} has a lease");

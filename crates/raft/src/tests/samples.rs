@@ -75,7 +75,11 @@ fn bytes_are_pinned() {
     let (messages, records) = samples();
     let (later, also) = newer();
     let first = messages.iter().map(line).chain(records.iter().map(line));
-    let made: Vec<String> =
-        first.chain(later.iter().map(line)).chain(also.iter().map(line)).collect();
+    let confirms = [
+        Message::Confirm { term: 4, round: 7, stalled: true },
+        Message::Confirmed { term: 4, round: 7 },
+    ];
+    let second = later.iter().map(line).chain(also.iter().map(line));
+    let made: Vec<String> = first.chain(second).chain(confirms.iter().map(line)).collect();
     golden::check(&made);
 }

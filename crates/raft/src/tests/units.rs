@@ -146,14 +146,18 @@ fn reads_share_a_round_and_only_later_answers_count() {
     bench.sent.clear();
     bench.hear(PEER, Message::AppendAck { term: 1, matched: 1 });
     let rounds = |bench: &Bench| {
-        bench.sent.iter().filter(|(_, m)| matches!(m, Message::Heartbeat { .. })).count()
+        bench.sent.iter().filter(|(_, m)| matches!(m, Message::Confirm { .. })).count()
     };
     assert_eq!(rounds(&bench), 1, "one round for both, after the no-op: {:?}", bench.sent);
     bench.step(at(1000), Input::Request(Request::Read { context: 3 }));
     assert_eq!(rounds(&bench), 1, "a read that comes later waits for the next round");
-    bench.hear(PEER, Message::HeartbeatAck { term: 1, round: 1, priority: 0 });
+    bench.hear(PEER, Message::Confirmed { term: 1, round: 1 });
     assert!(bench.outputs.contains(&Output::ReadReady { context: 2, index: 1 }));
     assert!(!bench.outputs.contains(&Output::ReadReady { context: 3, index: 1 }));
+    assert_eq!(
+        bench.hear(PEER, Message::Confirmed { term: 1, round: 9 }),
+        Some(Ignored::Malformed)
+    );
     assert_eq!(
         bench.hear(PEER, Message::HeartbeatAck { term: 1, round: 9, priority: 0 }),
         Some(Ignored::Malformed)

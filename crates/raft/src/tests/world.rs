@@ -227,6 +227,17 @@ impl Trial {
                 self.depose(heir);
             }
         } else if self.prng.chance(self.mood.echo, 1000) && !self.old.is_empty() {
+            // Above all what a leader was told when it led before.
+            let leads_again = |(_, to, message): &&(NodeId, NodeId, Message)| {
+                let core = self.world.core(*to).filter(|_| message.is_answer());
+                core.is_some_and(|it| it.is_leading() && it.term() > message.term())
+            };
+            for (from, to, message) in
+                self.old.iter().filter(leads_again).cloned().collect::<Vec<_>>()
+            {
+                self.world.inject(from, to, message);
+                self.world.deliver(from, to, 0);
+            }
             let (from, to, message) = self.prng.pick(&self.old).clone();
             self.world.inject(from, to, message);
         } else if self.faults && self.prng.chance(1, 1000) {

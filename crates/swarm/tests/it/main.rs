@@ -20,6 +20,7 @@ mod seeds;
 mod sessions;
 mod shrinking;
 mod staleness;
+mod stalls;
 mod witnesses;
 
 use std::sync::Once;

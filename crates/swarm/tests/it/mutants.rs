@@ -62,7 +62,7 @@ fn run(mutant: Mutant, seed: u64) -> Report {
         Mutant::TrustMessages | Mutant::TrustSeals => (Some(Profile::Damaged), None),
         Mutant::HearRestored => (Some(Profile::Restored), None),
         Mutant::RaiseEarly => (Some(Profile::Upgrades), None),
-        Mutant::LoadBeforeOverwrite => (None, Some(Workload::Transactions)),
+        Mutant::LoadBeforeOverwrite => (None, Some(Workload::Registers)),
         Mutant::ForgetSessions => (None, Some(Workload::Counters)),
         _ => (None, None),
     };

@@ -60,7 +60,7 @@ const SEEDS: u64 = 200;
 
 /// Bugs, and where they live. Others need a coincidence that bare cores meet sooner:
 /// `AnswerBeforeRepair`, `BuryEarly`, `CloseDespiteHints`, `LeaveUnheard` and `IgnoreSession` (`leaderless`),
-/// `ShareTags` (`abd`).
+/// `AnswerBeforeSync` of versions, `ShareTags` (`abd`).
 const FOUND: &[(Mutant, Kind)] = &[
     (Mutant::SkipReadRepair, Kind::Versions),
     (Mutant::HintAsNewWrite, Kind::Versions),
@@ -73,6 +73,7 @@ const FOUND: &[(Mutant, Kind)] = &[
     (Mutant::TagUnasked, Kind::Registers),
     (Mutant::KeepOlderVersion, Kind::Registers),
     (Mutant::StoredBeforeSync, Kind::Registers),
+    (Mutant::AnswerBeforeSync, Kind::Registers),
 ];
 
 fn fails(mutant: Mutant, kind: Kind, seed: u64, faults: bool) -> Option<String> {
