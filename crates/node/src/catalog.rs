@@ -174,6 +174,12 @@ impl Catalog {
                 Changed::Decided
             }
             Change::Move { name, nodes } => self.announce_move(&name, &nodes),
+            Change::MoveAsPlanned { name, nodes, register } => {
+                match register == self.register.version() {
+                    true => self.announce_move(&name, &nodes),
+                    false => Changed::Decided,
+                }
+            }
             Change::Drop { name } => self.drop_keyspace(&name),
             Change::Dropped { name, epoch } => {
                 self.forget_keyspace(&name, epoch);

@@ -28,7 +28,7 @@
 //! | 12 | the catalog knows of damaged replicas, and has them replaced |
 //! | 13 | a damaged keyspace is dropped amid a move |
 //! | 14 | the log says how far a table in memory has applied it |
-//! | 15 | reads do not wait for the syncs of other writes |
+//! | 15 | reads do not wait for the syncs of other writes; a planned move lapses when the register changes |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -151,6 +151,8 @@ pub(crate) const DROP_DAMAGED: u16 = 13;
 pub(crate) const APPLIED_IN_MEMORY: u16 = 14;
 /// And questions whose answers wait for no disk.
 pub(crate) const DISKLESS_READS: u16 = 15;
+/// And moves that lapse with their reason.
+pub(crate) const AS_PLANNED: u16 = 15;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

@@ -182,7 +182,11 @@ impl Node {
             return None; // A founder is about to say in which zone it stands.
         }
         if let Some(next) = catalog.next_move(&up) {
-            return Some(Change::Move { name: next.name, nodes: next.to });
+            let (name, nodes, register) = (next.name, next.to, catalog.register().version());
+            return Some(match self.level >= crate::level::AS_PLANNED {
+                true => Change::MoveAsPlanned { name, nodes, register },
+                false => Change::Move { name, nodes },
+            });
         }
         let members = self.groups[&CATALOG_GROUP].raft.configuration();
         // One that is silent brings nothing home any more.

@@ -109,6 +109,7 @@ impl Language for Words {
                 at_once: size(options(rest).get("at-once").unwrap_or(&"0"))?,
                 floor: options(rest).get("after").map_or(Ok(Dots::default()), |d| read_dots(d))?,
             },
+            ["forget", key] => Request::Forget { attempt: 0, keys: [key.as_bytes().into()].into() },
             ["list", rest @ ..] => Request::List {
                 context: 0,
                 first: 0,

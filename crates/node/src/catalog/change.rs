@@ -69,6 +69,15 @@ pub enum Change {
         /// The nodes.
         nodes: Vec<NodeId>,
     },
+    /// As `Move`, unless the register of nodes has changed: what it was planned for may have been taken back.
+    MoveAsPlanned {
+        /// Its name.
+        name: String,
+        /// The nodes.
+        nodes: Vec<NodeId>,
+        /// The version of the register by which they were chosen.
+        register: u64,
+    },
     /// Give up its move, if that can be.
     Recall {
         /// Its name.
@@ -173,6 +182,7 @@ wire_enum!(Change, version 1 {
     33 => Recall { name },
     34 => Moved { name, epoch, given_up },
     35 => Damaged { replicas },
+    36 => MoveAsPlanned { name, nodes, register },
     40 => Drop { name },
     41 => Dropped { name, epoch },
     42 => Alter { name, contract },

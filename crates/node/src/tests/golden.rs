@@ -115,6 +115,14 @@ fn moves() -> Vec<(&'static str, Operation)> {
     let nodes = vec![NodeId(2), NodeId(3)];
     let moved = Change::Moved { name: name(), epoch: 5, given_up: false };
     vec![
+        (
+            "planned move",
+            Operation::Catalog(Box::new(Change::MoveAsPlanned {
+                name: name(),
+                nodes: nodes.clone(),
+                register: 3,
+            })),
+        ),
         ("move", Operation::Catalog(Box::new(Change::Move { name: name(), nodes }))),
         ("recall", Operation::Catalog(Box::new(Change::Recall { name: name() }))),
         ("moved", Operation::Catalog(Box::new(moved))),

@@ -156,6 +156,28 @@ fn a_decision_to_leave_can_be_taken_back() {
     assert_eq!((trio.registered(0), trio.stops.len()), (4, 0));
 }
 
+/// `--members` 673: nobody watched over such a move, and it went to a node that had died.
+#[test]
+fn no_move_begins_for_a_decision_that_was_just_taken_back() {
+    let mut trio = Trio::four(Planted::NONE);
+    trio.cut = Some(NodeId(4));
+    assert_eq!(trio.run(0, 1, &["NODE DECOMMISSION 2"]), "+OK");
+    trio.turns(3_000);
+    // Node 4 is back while the cancellation waits for its commit.
+    trio.loses =
+        |it| matches!(it, crate::Content::Raft { message: raft::Message::Append { .. }, .. });
+    trio.cut = None;
+    assert!(
+        trio.run(trio.leader(CATALOG_GROUP), 1, &["NODE DECOMMISSION 2 CANCEL"])
+            .starts_with("-UNKNOWN")
+    );
+    trio.loses = |_| false;
+    trio.turns(5_000);
+    for group in [DEFAULT_GROUP, DEFAULT_GROUP + 1] {
+        assert!(trio.holders(group).iter().any(|(node, _)| *node == 2), "group {group}");
+    }
+}
+
 /// It is away, another takes its place, and it comes back: who it was told that it is nobody any more.
 fn replaced(planted: Planted) -> Vec<usize> {
     let mut trio = Trio::four(planted);
