@@ -13,6 +13,8 @@ pub struct Twin {
     /// What ours last wrote: a restart would know this.
     hard: (u64, u64),
     effects: Effects<Raft>,
+    /// Behind the first record of this life that has the present term.
+    term_end: Position,
 }
 
 /// What one step of ours did.
@@ -44,7 +46,8 @@ impl Protocol for Twin {
         let theirs = Theirs::recover(&config, &plain);
         let ours = Raft::recover(config, now, rng, records.into_iter());
         let hard = (theirs.raft.term, theirs.raft.vote);
-        let twin = Twin { ours, theirs, hard, effects: Effects::new(Position(0)) };
+        let twin =
+            Twin { ours, theirs, hard, effects: Effects::new(Position(0)), term_end: Position(0) };
         assert!(twin.ours.entries().eq(&twin.theirs.log()), "the logs they recover");
         twin.compare();
         twin
@@ -90,7 +93,12 @@ impl Twin {
         let effects = self.effects.drain();
         for record in effects.records {
             match &record {
-                Record::Hard { term, vote } => self.hard = (*term, vote.map_or(0, |id| id.0)),
+                Record::Hard { term, vote } => {
+                    if *term > self.hard.0 {
+                        self.term_end = out.reached().next();
+                    }
+                    self.hard = (*term, vote.map_or(0, |id| id.0));
+                }
                 Record::Entries { entries } => did.wrote.extend(entries.iter().cloned()),
                 Record::Mark { .. } => panic!("these groups make no snapshots"),
             }
@@ -115,7 +123,13 @@ impl Twin {
         }
         for (to, message) in effects.early_sends {
             // As their `Ready::persisted_messages`.
-            assert!(leads, "only a leader's messages may leave before its disk has all");
+            // DIFFERENCE: ours confirms a leader as soon as its disk has the term.
+            let confirms =
+                matches!(message, Message::Confirmed { .. }) && self.term_end <= out.durable();
+            assert!(
+                leads || confirms,
+                "only a leader's messages may leave before its disk has all"
+            );
             if let Message::TimeoutNow { .. } = message {
                 did.heir = Some(to);
             }
