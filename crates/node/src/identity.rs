@@ -292,7 +292,8 @@ impl Node {
         if self.moves != Moves::default() {
             out.persist(Record::Moves(self.moves.clone()));
         }
-        if self.cluster.nodes.version() > 0 {
+        // Only a founder has the first register in its configuration; an invitation may bring no later one.
+        if self.cluster.nodes.version() > 0 || self.config.members.is_empty() {
             out.persist(Record::Cluster(self.cluster.clone()));
         }
         let base = self.base();

@@ -301,3 +301,17 @@ fn the_catalog_rests_without_one_that_was_invited_and_wakes_when_it_comes() {
     trio.start_new(joiner(4, Some(invitation)));
     assert_eq!(trio.run(3, 1, &["KEYSPACE CREATE k", "SET k:a 1"]), "+OK +OK");
 }
+
+/// The node that invites may not have applied that yet. What is older than a base is released.
+#[test]
+fn a_newcomer_that_knows_only_the_founders_writes_them_with_its_base() {
+    let mut trio = Trio::new();
+    trio.turns(1_000);
+    let cluster = trio.nodes[0].0.core().cluster.clone();
+    assert_eq!(cluster.nodes.version(), 0);
+    let invitation = trio.ask_to_join(0, newcomer(4, 1_004)).unwrap();
+    trio.start_new(joiner(4, Some(Invitation { cluster, ..invitation })));
+    let mut out = protocol::Effects::new(trio.nodes[3].0.durable());
+    trio.nodes[3].0.core().clone().write_base(&mut out);
+    assert!(out.drain().records.any(|it| matches!(it, crate::message::Record::Cluster(_))));
+}
