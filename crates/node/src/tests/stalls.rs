@@ -219,8 +219,8 @@ fn the_leaders_own_disk_counts_as_one_that_hangs() {
     }
 }
 
-#[test]
-fn a_stalled_group_dismisses_the_waiters_of_a_dead_node_once() {
+/// With its leader, and where that one's log ends. The waiter is at the next node.
+fn stalled_with_a_waiter() -> (Cluster, usize, u64) {
     let mut cluster = declared(RAFT, config);
     let leader = cluster.leaders()[&GROUP];
     cluster.ask((leader + 1) % 3, "BLPOP k:queue 0");
@@ -228,6 +228,12 @@ fn a_stalled_group_dismisses_the_waiters_of_a_dead_node_once() {
     cluster.delays = vec![100_000; 3];
     cluster.run(leader, "SET k:new 2");
     let last = cluster.core(leader).groups[&GROUP].raft.last_index();
+    (cluster, leader, last)
+}
+
+#[test]
+fn a_stalled_group_dismisses_the_waiters_of_a_dead_node_once() {
+    let (mut cluster, leader, last) = stalled_with_a_waiter();
     cluster.crash((leader + 1) % 3);
     cluster.pass(30_000);
     assert!(cluster.reads_at_once(leader));
@@ -237,13 +243,7 @@ fn a_stalled_group_dismisses_the_waiters_of_a_dead_node_once() {
 /// Or the first element after the stall might go to it.
 #[test]
 fn a_waiter_that_goes_away_during_a_stall_is_logged_at_once() {
-    let mut cluster = declared(RAFT, config);
-    let leader = cluster.leaders()[&GROUP];
-    cluster.ask((leader + 1) % 3, "BLPOP k:queue 0");
-    cluster.pass(100);
-    cluster.delays = vec![100_000; 3];
-    cluster.run(leader, "SET k:new 2");
-    let last = cluster.core(leader).groups[&GROUP].raft.last_index();
+    let (mut cluster, leader, last) = stalled_with_a_waiter();
     let gone = Request::Closed { conn: ConnId(1) };
     cluster.nodes[(leader + 1) % 3].as_mut().unwrap().0.request(gone).unwrap();
     cluster.pass(100);
