@@ -2,8 +2,8 @@
 //!
 //! **What carries them.** A replica grants neither vote nor pre-vote within the shortest election timeout `E` of
 //! hearing a leader, on its own clock, whatever term it has adopted meanwhile (`Raft::leader_is_alive`). One that
-//! was recovered acts as if it had heard one just then. So when a majority has answered a round of heartbeats, no
-//! other leader is elected before the first of them is free again: `E` after it *received* the heartbeat, and it
+//! was recovered acts as if it had heard one just then. So when a majority has answered a round (`confirm`), no
+//! other leader is elected before the first of them is free again: `E` after it *received* the question, and it
 //! received it no earlier than the leader *sent* it. The lease therefore runs from the sending of the newest round
 //! that a majority has answered; when the answers came says nothing.
 //!
