@@ -20,7 +20,7 @@
 //! If the change is given up, the old owners get epoch m. They need fetch nothing: quorums of one set meet, whichever
 //! of the two epochs each was asked in.
 
-use crate::state::{Joining, Met, Timer};
+use crate::state::{Joining, Met};
 use crate::step::Handled;
 use crate::{Abd, Change, Ignored, Message, Version};
 use alloc::vec::Vec;
@@ -85,7 +85,7 @@ impl Abd {
     /// Asks all old owners that have not sent everything; says again how far it is.
     pub(crate) fn fetch_all(&mut self, now: Now, out: &mut Effects<Abd>) {
         let Some(joining) = &self.change else { return };
-        self.timers.set(Timer::Change, Some(now.mono + self.config.patience));
+        self.fetch_again = Some(now.mono + self.config.patience);
         for (owner, source) in &joining.sources {
             if source.met < Met::Sealed {
                 self.fetch(*owner, source.next, out);

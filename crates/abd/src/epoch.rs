@@ -4,9 +4,10 @@
 //! after the other. Whoever asks in another epoch than the one asked is in is told, or tells: so an operation needs the
 //! owners to go on, and nobody else.
 
-use crate::state::{Operation, Phase, Timer, Wish};
+use crate::state::{Operation, Phase, Wish};
 use crate::step::Handled;
 use crate::{Abd, Configuration, Ignored, Message, Record, Standing};
+use alloc::vec::Vec;
 use protocol::{Effects, Mutant, NodeId, NodeSet, Position};
 
 impl Abd {
@@ -133,7 +134,7 @@ impl Abd {
         let wanted = self.change.as_ref().map(|joining| joining.wanted.epoch).filter(later);
         if wanted.is_none() {
             self.change = None;
-            self.timers.set(Timer::Change, None);
+            self.fetch_again = None;
         }
         let mut promised = self.standing.promised;
         if !configuration.owners.contains(self.config.id) {
@@ -152,10 +153,12 @@ impl Abd {
     /// What is under way goes on in the new epoch. Each operation gets another ticket, so no answer of an earlier epoch
     /// counts: an owner of both may have given it before it fetched what others held.
     fn carry_over(&mut self, out: &mut Effects<Abd>) {
-        for (before, mut operation) in core::mem::take(&mut self.operations) {
+        let tickets: Vec<u64> = self.operations.iter().map(|(ticket, _)| ticket).collect();
+        for before in tickets {
             let counts = self.config.planted.is(Mutant::CountOldAnswers);
             let ticket = if counts { before } else { self.next_ticket() };
             let tags_anew = self.config.planted.is(Mutant::TagAnew);
+            let operation = self.operations.get_mut(&before).expect("it is under way");
             match &mut operation.phase {
                 Phase::Query(_) | Phase::Store { .. } if counts => {}
                 Phase::Query(heard) => heard.clear(),
@@ -165,13 +168,7 @@ impl Abd {
                 // With the tag that it has: owners may hold it already, and others have read it.
                 Phase::Store { holders, .. } => holders.clear(),
             }
-            for timer in [Timer::Patience, Timer::GiveUp] {
-                let due = self.timers.get(timer(before));
-                self.timers.set(timer(before), None);
-                self.timers.set(timer(ticket), due);
-            }
-            let other = self.operations.insert(ticket, operation);
-            assert!(other.is_none(), "two operations under ticket {ticket}");
+            self.operations.rename(before, ticket);
             self.ask_again(ticket, out);
         }
     }

@@ -1,10 +1,10 @@
 //! The first phase: R owners say what is the newest version that they hold.
 
-use crate::state::{Operation, Phase, Timer, Wish};
+use crate::state::{Operation, Phase, Wish};
 use crate::step::Handled;
 use crate::{Abd, Ignored, Message, Tag, Version};
 use alloc::collections::BTreeMap;
-use protocol::{Effects, Mutant, NodeId, NodeSet, Now};
+use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Now};
 use stdx::{Bytes, Patience};
 
 /// Who holds what.
@@ -20,27 +20,23 @@ impl Abd {
     ) {
         let ticket = self.next_ticket();
         let writes = matches!(wish, Wish::Write(_)) && self.is_owner();
-        let newest = writes.then(|| self.table.get(&key));
+        let newest =
+            (writes && self.config.planted.is(Mutant::TagUnasked)).then(|| self.table.get(&key));
         let operation = Operation { context, key, wish, phase: Phase::Query(Heard::new()) };
-        let before = self.operations.insert(ticket, operation);
-        assert!(before.is_none(), "two operations under ticket {ticket}");
-        self.wait_for(now, ticket);
-        self.timers.set(Timer::GiveUp(ticket), Some(now.mono + self.config.give_up));
-        match newest.filter(|_| self.config.planted.is(Mutant::TagUnasked)) {
+        self.operations.begin(ticket, operation, self.again(now), now.mono + self.config.give_up);
+        match newest {
             Some(newest) => self.propagate(ticket, newest, NodeSet::new(), out),
             None => self.ask(ticket, out),
         }
     }
 
     /// An operation is asked again if it takes much longer than the owners that answer have taken lately.
-    pub(crate) fn wait_for(&mut self, now: Now, ticket: u64) {
-        assert!(self.operations.contains_key(&ticket), "it waits for nothing");
+    pub(crate) fn again(&self, now: Now) -> Instant {
         let learns = !self.config.planted.is(Mutant::FixedPatience);
         let longest = |phase: &Patience| {
             phase.with(self.owners().iter().filter(|id| learns && phase.has_heard(now.mono, *id)))
         };
-        let again = now.mono + longest(&self.queries).max(longest(&self.stores));
-        self.timers.set(Timer::Patience(ticket), Some(again));
+        now.mono + longest(&self.queries).max(longest(&self.stores))
     }
 
     /// Names an operation in an epoch.

@@ -5,8 +5,8 @@ use crate::table::Table;
 use crate::{Change, Configuration, Standing, Tag, Version};
 use alloc::collections::BTreeMap;
 use core::fmt;
-use protocol::{NodeId, NodeSet, Now, Position, Prng};
-use stdx::{Bytes, Duration, Patience, Planted, Timers};
+use protocol::{Instant, NodeId, NodeSet, Now, Position, Prng};
+use stdx::{Bytes, Duration, Patience, Pending, Planted};
 
 /// What a replica is told when it starts.
 #[derive(Clone, Debug)]
@@ -52,8 +52,9 @@ pub struct Abd {
     /// What an owner holds; empty elsewhere.
     pub(crate) table: Table,
     /// What is coordinated here, by ticket.
-    pub(crate) operations: BTreeMap<u64, Operation>,
-    pub(crate) timers: Timers<Timer>,
+    pub(crate) operations: Pending<Operation>,
+    /// When old owners that have not answered are asked again.
+    pub(crate) fetch_again: Option<Instant>,
     /// How long each phase takes: most queries wait for no disk, and all stores do.
     pub(crate) queries: Patience,
     pub(crate) stores: Patience,
@@ -61,6 +62,8 @@ pub struct Abd {
     pub(crate) tickets: u64,
     /// Writes that began here in this life.
     pub(crate) writes: u64,
+    /// The last step wrote nothing: `check` has seen this table.
+    pub(crate) is_unchanged: bool,
     pub(crate) ignored: Option<Ignored>,
 }
 
@@ -153,17 +156,6 @@ impl Joining {
     }
 }
 
-/// What a replica waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Timer {
-    /// Who has not answered an operation is asked again.
-    Patience(u64),
-    /// An operation fails.
-    GiveUp(u64),
-    /// Old owners that have not answered are asked again.
-    Change,
-}
-
 /// Why an input changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ignored {
@@ -207,13 +199,14 @@ impl Abd {
             pace: None,
             refused: NodeSet::new(),
             table: Table::default(),
-            operations: BTreeMap::new(),
-            timers: Timers::default(),
+            operations: Pending::default(),
+            fetch_again: None,
             queries: Patience::new(config.patience, config.give_up),
             stores: Patience::new(config.patience, config.give_up),
             // Answers to what an earlier life has asked are answers to nothing.
             tickets: rng.next_u64() >> 16,
             writes: config.sequence,
+            is_unchanged: false,
             ignored: None,
             config,
         }
@@ -229,22 +222,21 @@ impl Abd {
         self.table.get(key)
     }
 
-    /// All registers that were ever written, deleted ones included.
+    /// All registers that were ever written, deleted ones included, in the order of their hashes.
     pub fn registers(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
         self.table.iter()
     }
 
     /// Reads and writes coordinated here.
     pub fn operations(&self) -> usize {
-        self.operations.len()
+        self.operations.count()
     }
 
     /// Every invariant this replica can see.
     pub(crate) fn assert_invariants(&self) {
         assert!(self.keeps() || self.table.len() == 0, "it holds registers that it need not keep");
         let (Config { answers, acks, .. }, owners) = (&self.config, self.owners());
-        if let Some((ticket, operation)) = self.operations.last_key_value() {
-            assert!(self.timers.get(Timer::GiveUp(*ticket)).is_some(), "it waits for ever");
+        if let Some(operation) = self.operations.last() {
             match &operation.phase {
                 Phase::Query(heard) => assert!(heard.len() < *answers, "it has heard enough"),
                 Phase::Store { version, holders } => {
@@ -256,12 +248,14 @@ impl Abd {
         }
         if let Some(joining) = &self.change {
             assert!(joining.wanted.epoch > self.epoch(), "it joins an epoch that is over");
-            assert!(self.timers.get(Timer::Change).is_some(), "it waits for ever to join");
+            assert!(self.fetch_again.is_some(), "it waits for ever to join");
             joining.check(self.config.id);
             let promised = self.standing.promised >= joining.wanted.epoch;
             assert!(promised || !joining.seals, "it seals others, and answers itself");
         }
         assert!(self.refused.is_empty() || self.is_sealed(), "refused, and by no promise");
-        self.table.check();
+        if !self.is_unchanged {
+            self.table.check();
+        }
     }
 }

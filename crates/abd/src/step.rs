@@ -1,10 +1,11 @@
 //! All that can happen, on one screen.
 
 use crate::change::Fetched;
-use crate::state::{Phase, Timer, Wish};
+use crate::state::{Phase, Wish};
 use crate::{Abd, Config, Ignored, Message, Output, Record, Request, Standing};
 use core::hash::Hash;
 use protocol::{Digest, Effects, Input, Instant, NodeId, Now, Position, Prng, Protocol, Renaming};
+use stdx::Due;
 
 /// Whether an input changed anything, and why not.
 pub(crate) type Handled = Result<(), Ignored>;
@@ -41,13 +42,14 @@ impl Protocol for Abd {
         self.ignored = handled.err();
         self.queries.asked(now.mono, tickets, self.tickets);
         self.stores.asked(now.mono, tickets, self.tickets);
-        if out.reached() > before {
+        self.is_unchanged = out.reached() == before;
+        if !self.is_unchanged {
             self.shorten(out);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.timers.next()
+        self.fetch_again.into_iter().chain(self.operations.next()).min()
     }
 
     fn check(&self) {
@@ -69,7 +71,7 @@ impl Protocol for Abd {
             (key, version.tag).hash(into);
         }
         self.tickets.hash(into);
-        for (ticket, operation) in &self.operations {
+        for (ticket, operation) in self.operations.iter() {
             (ticket, operation.context).hash(into);
             match &operation.phase {
                 Phase::Query(heard) => heard.iter().for_each(|(id, v)| (id, v.tag).hash(into)),
@@ -134,15 +136,17 @@ impl Abd {
     }
 
     fn on_deadline(&mut self, now: Now, out: &mut Effects<Abd>) {
-        while let Some(timer) = self.timers.expired(now.mono) {
-            match timer {
-                Timer::Patience(ticket) => {
-                    self.wait_for(now, ticket);
+        while let Some(due) = self.operations.expired(now.mono) {
+            match due {
+                Due::Again(ticket) => {
+                    self.operations.remind(ticket, self.again(now));
                     self.ask_again(ticket, out);
                 }
-                Timer::GiveUp(ticket) => self.fail(ticket, out),
-                Timer::Change => self.fetch_all(now, out),
+                Due::GivenUp(operation) => self.fail(operation, out),
             }
+        }
+        if self.fetch_again.take_if(|at| *at <= now.mono).is_some() {
+            self.fetch_all(now, out);
         }
     }
 }

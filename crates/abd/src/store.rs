@@ -1,6 +1,6 @@
 //! The second phase: W owners hold a version durably before anybody hears of it.
 
-use crate::state::{Operation, Phase, Timer, Wish};
+use crate::state::{Operation, Phase, Wish};
 use crate::step::Handled;
 use crate::{Abd, Failure, Ignored, Message, Output, Tag, Version};
 use protocol::{Effects, Mutant, NodeId, NodeSet};
@@ -106,10 +106,10 @@ impl Abd {
 
     /// W owners hold it: from now on every query finds it, or something newer.
     fn finish(&mut self, ticket: u64, out: &mut Effects<Abd>) {
-        let Operation { context, wish, phase, .. } = self.end(ticket);
+        let Operation { context, wish, phase, .. } = self.operations.end(ticket);
         let Phase::Store { version, holders } = phase else { unreachable!("nothing was stored") };
         let tag = version.tag;
-        assert!(!self.operations.contains_key(&ticket), "it is answered twice");
+        assert!(self.operations.get(&ticket).is_none(), "it is answered twice");
         // Early: so many disks have it, this one among them only if it said so itself.
         out.output_early(match wish {
             Wish::Read => Output::Read { context, value: version.value, tag, holders },
@@ -118,8 +118,8 @@ impl Abd {
     }
 
     /// Too few answered in time.
-    pub(crate) fn fail(&mut self, ticket: u64, out: &mut Effects<Abd>) {
-        let Operation { context, wish, phase, .. } = self.end(ticket);
+    pub(crate) fn fail(&self, operation: Operation, out: &mut Effects<Abd>) {
+        let Operation { context, wish, phase, .. } = operation;
         let failure = match (phase, wish) {
             (Phase::Query(heard), _) => {
                 Failure::TooFew { have: heard.len(), need: self.config.answers }
@@ -133,11 +133,5 @@ impl Abd {
         };
         // Early: it says only what was not heard.
         out.output_early(Output::Failed { context, failure });
-    }
-
-    fn end(&mut self, ticket: u64) -> Operation {
-        self.timers.set(Timer::Patience(ticket), None);
-        self.timers.set(Timer::GiveUp(ticket), None);
-        self.operations.remove(&ticket).expect("it is under way")
     }
 }

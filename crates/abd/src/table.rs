@@ -9,7 +9,12 @@ use crate::{Abd, Record, Version};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use protocol::{Effects, Mutant, Position};
-use stdx::Bytes;
+use stdx::{Bytes, Digest};
+
+/// A key behind its hash: on the way to it no other key is read.
+fn place(key: &Bytes) -> (u64, Bytes) {
+    (Digest::of(key), key.clone())
+}
 
 #[derive(Clone, Debug)]
 struct Held {
@@ -31,7 +36,7 @@ enum Says {
 /// What an owner holds.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Table {
-    registers: BTreeMap<Bytes, Held>,
+    registers: BTreeMap<(u64, Bytes), Held>,
     /// The newest record of each kind, with how much had been written before it.
     newest: BTreeMap<Position, (Says, u64)>,
     /// Where it stands in which epoch the replica is, if anywhere, and how long that is.
@@ -48,18 +53,18 @@ impl Table {
     }
 
     pub(crate) fn get(&self, key: &Bytes) -> Version {
-        self.registers.get(key).map(|held| held.version.clone()).unwrap_or_default()
+        self.registers.get(&place(key)).map(|held| held.version.clone()).unwrap_or_default()
     }
 
     /// What a register holds, and the last record by which it does so in this epoch.
     pub(crate) fn find(&self, key: &Bytes) -> (Version, Option<Position>) {
-        let held = self.registers.get(key);
+        let held = self.registers.get(&place(key));
         let rests_on = held.map(|it| it.at).max(self.standing.map(|(at, _)| at));
         (held.map(|it| it.version.clone()).unwrap_or_default(), rests_on)
     }
 
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
-        self.registers.iter().map(|(key, held)| (key, &held.version))
+        self.registers.iter().map(|((_, key), held)| (key, &held.version))
     }
 
     fn add(&mut self, at: Position, bytes: u64, says: Says) {
@@ -87,7 +92,7 @@ impl Table {
 
     /// Another partition keeps this one.
     pub(crate) fn forget(&mut self, key: &Bytes) {
-        if let Some(held) = self.registers.remove(key) {
+        if let Some(held) = self.registers.remove(&place(key)) {
             let needed = self.newest.remove(&held.at);
             assert!(needed.is_some(), "a register without a record");
             self.live -= held.bytes;
@@ -108,7 +113,7 @@ impl Table {
             }
             next = at.next();
             if let Says::Register(key) = says {
-                let held = &self.registers[key];
+                let held = &self.registers[&place(key)];
                 bytes += key.len() + held.version.size();
                 found.push((key.clone(), held.version.clone()));
             }
@@ -118,8 +123,9 @@ impl Table {
 
     /// The record at `at` says what a register holds.
     pub(crate) fn wrote(&mut self, at: Position, bytes: u64, key: Bytes, version: Version) {
-        self.add(at, bytes, Says::Register(key.clone()));
-        if let Some(before) = self.registers.insert(key, Held { version, at, bytes }) {
+        let place = place(&key);
+        self.add(at, bytes, Says::Register(key));
+        if let Some(before) = self.registers.insert(place, Held { version, at, bytes }) {
             assert!(before.at < at, "a record before the last one");
             self.newest.remove(&before.at);
             self.live -= before.bytes;
@@ -142,7 +148,7 @@ impl Table {
         let needed = self.registers.len() + usize::from(self.standing.is_some());
         assert_eq!(self.newest.len(), needed, "each register has one newest record");
         if let Some((at, (Says::Register(key), _))) = self.newest.last_key_value() {
-            let held = &self.registers[key];
+            let held = &self.registers[&place(key)];
             assert_eq!(held.at, *at, "another record is the newest");
             assert!(held.version.tag.count > 0, "it holds what nobody wrote");
         }
@@ -168,7 +174,7 @@ impl Abd {
     ) -> impl Iterator<Item = (Position, u64, &Bytes, &Version)> {
         self.table.newest.range(start..).filter_map(|(at, (says, _))| {
             let Says::Register(key) = says else { return None };
-            let held = &self.table.registers[key];
+            let held = &self.table.registers[&place(key)];
             assert_eq!(held.at, *at, "another record is the newest");
             Some((*at, held.bytes, key, &held.version))
         })

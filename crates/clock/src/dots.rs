@@ -62,11 +62,18 @@ impl Dots {
         let joined = &self.0[from..to];
         let start = joined.first().map_or(first, |(_, start, _)| first.min(*start));
         let end = joined.last().map_or(last, |(_, _, end)| last.max(*end));
-        self.0.splice(from..to, [(node, start, end)]);
+        match to - from {
+            0 => self.0.insert(from, (node, start, end)),
+            1 => self.0[from] = (node, start, end),
+            _ => drop(self.0.splice(from..to, [(node, start, end)])),
+        }
     }
 
     /// Adds all of `other`.
     pub fn merge(&mut self, other: &Dots) {
+        if self.is_empty() {
+            return self.0.extend_from_slice(&other.0);
+        }
         for range in &other.0 {
             if !self.holds(*range) {
                 self.fill(range.0, range.1, range.2);

@@ -5,7 +5,7 @@
 //! replaced since, as they stand beside what has beaten them; the others were in memory only.
 
 use crate::table::{Held, Place};
-use crate::{Leaderless, Version};
+use crate::{Known, Leaderless, Version};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use clock::Dot;
@@ -64,9 +64,7 @@ impl Leaderless {
     }
 
     /// The values of a key that another one beats just now.
-    pub(crate) fn losers(&self, now: Now, place: &Place) -> Vec<(Dot, Version)> {
-        let held = self.table.held(place).filter(|_| self.config.latest_wins);
-        let Some(standing) = held.map(|held| &held.known.standing) else { return Vec::new() };
+    fn losers(now: Now, Known { standing, .. }: &Known) -> Vec<(Dot, Version)> {
         let latest = standing.values().map(|version| version.stamp).max();
         let lost =
             |version: &Version| Some(version.stamp) < latest && version.at(now.wall).is_some();
@@ -80,16 +78,21 @@ impl Leaderless {
     pub(crate) fn note_standing_losers(&mut self, now: Now) {
         let several = |(_, held): &(&Place, &Held)| held.known.standing.len() > 1;
         let all = self.table.between(0, u64::MAX).filter(|_| self.config.latest_wins);
-        let places: Vec<Place> = all.filter(several).map(|(place, _)| place.clone()).collect();
-        assert!(self.config.latest_wins || places.is_empty(), "nobody loses where all stand");
-        places.iter().for_each(|place| self.note_losers(now, place, &[]));
+        let keys: Vec<(Bytes, Known)> =
+            all.filter(several).map(|((_, key), held)| (key.clone(), held.known.clone())).collect();
+        assert!(self.config.latest_wins || keys.is_empty(), "nobody loses where all stand");
+        keys.iter().for_each(|(key, known)| self.note_losers(now, key, &Known::default(), known));
     }
 
-    /// A key has changed: notes which of its values have lost since `before`.
-    pub(crate) fn note_losers(&mut self, now: Now, place: &Place, before: &[(Dot, Version)]) {
-        for (dot, version) in self.losers(now, place) {
+    /// A key has changed: notes which of its values have lost by that.
+    pub(crate) fn note_losers(&mut self, now: Now, key: &Bytes, before: &Known, after: &Known) {
+        if !self.config.latest_wins || after.standing.len() < 2 {
+            return;
+        }
+        let before = Self::losers(now, before);
+        for (dot, version) in Self::losers(now, after) {
             if !before.iter().any(|(known, _)| *known == dot) {
-                let key = place.1.clone();
+                let key = key.clone();
                 self.quarantine.add(Beaten { dot, key, version });
             }
         }

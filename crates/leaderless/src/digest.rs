@@ -22,7 +22,7 @@ impl Leaderless {
         }
         (self.counter.given, self.counter.written, &self.silent).hash(into);
         (&self.config.owners, self.config.learner, &self.met, &self.guests).hash(into);
-        for operation in self.operations.values() {
+        for (_, operation) in self.operations.iter() {
             (operation.context, &operation.asked).hash(into);
             match &operation.task {
                 Task::Gather { need, heard, .. } => (0u8, need, heard.len()).hash(into),

@@ -15,10 +15,9 @@ impl Leaderless {
         out: &mut Effects<Leaderless>,
     ) {
         assert!(self.config.owns(), "only owners have a table");
-        let before = self.losers(now, place);
-        if self.table.merge(place, known) {
-            self.note_losers(now, place, &before);
-            self.write_key(place, out);
+        if let Some((before, after)) = self.table.merge(place, known) {
+            self.note_losers(now, &place.1, &before, &after);
+            self.write_known(place, after, out);
         }
         // Whoever comes pays for two that came before.
         for _ in 0..2 {
@@ -31,6 +30,11 @@ impl Leaderless {
     /// Persists what is known of a key, or that it is gone.
     pub(crate) fn write_key(&mut self, place: &Place, out: &mut Effects<Leaderless>) {
         let known = self.table.held(place).map(|held| held.known.clone()).unwrap_or_default();
+        self.write_known(place, known, out);
+    }
+
+    fn write_known(&mut self, place: &Place, known: Known, out: &mut Effects<Leaderless>) {
+        let is_gone = known.standing.is_empty();
         let record = Record::Key { key: place.1.clone(), known };
         let at = out.reached();
         assert!(self.config.owns() || self.is_retired(), "only owners have a table");
@@ -38,7 +42,9 @@ impl Leaderless {
         self.log.forget(before);
         self.log.wrote(at, Some(Thing::Key(place.clone())), &record);
         out.persist(record);
-        self.drop_empty(place);
+        if is_gone {
+            self.drop_empty(place);
+        }
         self.touched = Some(place.clone());
     }
 

@@ -29,7 +29,7 @@ pub(crate) struct Listed {
 
 /// Where a key is in the order in which they are listed.
 pub fn hash(key: &[u8]) -> u64 {
-    place(&Bytes::from(key)).0
+    stdx::Digest::of(key)
 }
 
 /// What is known of a key but for its values.

@@ -2,7 +2,6 @@
 
 use crate::age::Ages;
 use crate::list::Listed;
-use crate::state::Timer;
 use crate::table::Place;
 use crate::write::Wish;
 use crate::{Known, Leaderless};
@@ -112,11 +111,9 @@ impl Leaderless {
     }
 
     pub(crate) fn begin(&mut self, now: Now, ticket: u64, operation: Operation) {
-        let before = self.operations.insert(ticket, operation);
-        assert!(before.is_none(), "two operations under ticket {ticket}");
         assert!(ticket > 0, "0 wants no answer");
-        self.wait_for(now, ticket);
-        self.timers.set(Timer::GiveUp(ticket), Some(now.mono + self.config.give_up));
+        let again = self.again(now, &operation);
+        self.operations.begin(ticket, operation, again, now.mono + self.config.give_up);
     }
 
     /// How long to wait for all of these. Who has been silent for an operation's time is not slow, but gone.
@@ -128,8 +125,7 @@ impl Leaderless {
     }
 
     /// A read does not wait longer for one that is slow: it asks another.
-    fn wait_for(&mut self, now: Now, ticket: u64) {
-        let Some(operation) = self.operations.get(&ticket) else { return };
+    fn again(&self, now: Now, operation: &Operation) -> Instant {
         let patience = match &operation.task {
             Task::Gather { .. } | Task::List { .. } => self.config.patience,
             Task::Repair { holders, .. } => {
@@ -140,17 +136,20 @@ impl Leaderless {
                 self.patience(now, awaited.filter(|id| self.config.learner != Some(*id)))
             }
         };
-        self.timers.set(Timer::Patience(ticket), Some(now.mono + patience));
+        now.mono + patience
     }
 
     pub(crate) fn end(&mut self, ticket: u64) -> Operation {
-        self.timers.set(Timer::Patience(ticket), None);
-        self.timers.set(Timer::GiveUp(ticket), None);
-        let operation = self.operations.remove(&ticket).expect("it is under way");
+        let operation = self.operations.end(ticket);
+        self.count_lag(&operation);
+        operation
+    }
+
+    /// Nothing more will be heard of it.
+    pub(crate) fn count_lag(&mut self, operation: &Operation) {
         if let Task::Spread { had, answered: Some(at), .. } = &operation.task {
             self.lags.count(*at, had);
         }
-        operation
     }
 
     /// Whom to ask what they know, the best first: this replica, owners, then whoever may stand in; of all these
@@ -171,7 +170,7 @@ impl Leaderless {
                 && self.patience.has_heard(now.mono, *id);
             (self.silent.contains(id), !owner, is_slow, *id != me)
         };
-        all.sort_by_key(rank); // Stable.
+        all.sort_by_cached_key(rank); // Stable.
         assert!(!all.is_empty(), "nobody to ask");
         all
     }
@@ -212,6 +211,8 @@ impl Leaderless {
             Task::List { .. } => self.list_more(now, ticket, out),
             Task::Spread { .. } => self.spread_again(now, ticket, out),
         }
-        self.wait_for(now, ticket);
+        if let Some(operation) = self.operations.get(&ticket) {
+            self.operations.remind(ticket, self.again(now, operation));
+        }
     }
 }

@@ -173,10 +173,13 @@ impl Leaderless {
         if matches!(then, Then::Answer { .. }) && self.config.is_stale(ages) {
             return true;
         }
-        let ignore = self.config.planted.is(Mutant::IgnoreSession);
+        let floor = then.floor();
+        if floor.is_empty() || self.config.planted.is(Mutant::IgnoreSession) {
+            return false;
+        }
         let mut seen = self.hints.known(&operation.place).seen;
         heard.values().for_each(|known| seen.merge(&known.seen));
-        !ignore && !seen.covers(&then.floor())
+        !seen.covers(&floor)
     }
 
     /// Somebody who knows more may be left. Else what is missing is on its way, and all are asked again when patience

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use clock::{Dots, Hybrid};
 use core::fmt;
 use protocol::{Instant, NodeId, NodeSet, Now, Prng};
-use stdx::{Bytes, Duration, Patience, Timers};
+use stdx::{Bytes, Duration, Patience, Pending, Timers};
 
 /// After so many steps more is checked than what was touched: so many keys, and the hints if they are no more.
 const DEEP_EVERY: u64 = 1024;
@@ -32,7 +32,7 @@ pub struct Leaderless {
     /// What is kept for owners; empty at owners.
     pub(crate) hints: Hints,
     /// What is coordinated here, by ticket.
-    pub(crate) operations: BTreeMap<u64, Operation>,
+    pub(crate) operations: Pending<Operation>,
     /// Replicas that were asked something, did not answer in time, and have not been heard since.
     pub(crate) silent: BTreeSet<NodeId>,
     pub(crate) patience: Patience,
@@ -59,13 +59,9 @@ pub struct Leaderless {
     pub(crate) steps: u64,
 }
 
-/// What a replica waits for.
+/// What a replica waits for, beside its operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// Who has not answered an operation is taken for absent.
-    Patience(u64),
-    /// An operation fails.
-    GiveUp(u64),
     /// Hints are brought home.
     Handoff,
     /// The next sweep, or the next try of its question.
@@ -107,7 +103,7 @@ impl Leaderless {
             table: Table::default(),
             quarantine: Quarantine::default(),
             hints: Hints::default(),
-            operations: BTreeMap::new(),
+            operations: Pending::default(),
             silent: BTreeSet::new(),
             patience: Patience::new(config.patience, config.give_up),
             timers: Timers::default(),
@@ -171,7 +167,7 @@ impl Leaderless {
             tombstones: self.table.graves(),
             unsettled: self.table.unsettled(),
             hints: self.hints.len(),
-            operations: self.operations.len(),
+            operations: self.operations.count(),
         }
     }
 
@@ -180,11 +176,6 @@ impl Leaderless {
         let owns = self.config.owns();
         assert!(owns || self.is_retired() || self.table.len() == 0, "only owners have a table");
         assert!(!self.silent.contains(&self.config.id), "silent towards itself");
-        let waits = |ticket| self.timers.get(Timer::GiveUp(ticket)).is_some();
-        assert!(
-            self.operations.last_key_value().is_none_or(|(t, _)| waits(*t)),
-            "it waits for ever"
-        );
         assert_eq!(
             self.cleaning.is_some(),
             self.timers.get(Timer::Clean).is_some(),

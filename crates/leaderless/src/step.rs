@@ -4,6 +4,7 @@ use crate::state::Timer;
 use crate::write::Wish;
 use crate::{Config, Ignored, Leaderless, Message, Output, Record, Request};
 use protocol::{Digest, Effects, Input, Instant, NodeId, Now, Position, Prng, Protocol, Renaming};
+use stdx::Due;
 
 /// Whether an input changed anything, and why not.
 pub(crate) type Handled = Result<(), Ignored>;
@@ -45,7 +46,7 @@ impl Protocol for Leaderless {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.timers.next()
+        self.timers.next().into_iter().chain(self.operations.next()).min()
     }
 
     fn check(&self) {
@@ -156,13 +157,17 @@ impl Leaderless {
     }
 
     fn on_deadline(&mut self, now: Now, out: &mut Effects<Leaderless>) {
-        while let Some(timer) = self.timers.expired(now.mono) {
-            match timer {
-                Timer::Patience(ticket) => self.out_of_patience(now, ticket, out),
-                Timer::GiveUp(ticket) => {
-                    let operation = self.end(ticket);
+        while let Some(due) = self.operations.expired(now.mono) {
+            match due {
+                Due::Again(ticket) => self.out_of_patience(now, ticket, out),
+                Due::GivenUp(operation) => {
+                    self.count_lag(&operation);
                     self.fail(operation, out);
                 }
+            }
+        }
+        while let Some(timer) = self.timers.expired(now.mono) {
+            match timer {
                 Timer::Handoff => self.hand_off(now, out),
                 Timer::Sweep => self.sweep_due(now, out),
                 Timer::Clean => self.go_on_cleaning(now),

@@ -8,7 +8,6 @@ use crate::tree::{Tree, weight};
 use crate::{Known, Version};
 use alloc::collections::{BTreeMap, BTreeSet};
 use clock::{Dots, Hybrid};
-use core::hash::Hasher;
 use core::ops::Bound;
 use protocol::Position;
 use stdx::{Bytes, Digest, Duration, WallClock};
@@ -18,9 +17,7 @@ pub(crate) type Place = (u64, Bytes);
 
 /// Where a key stands.
 pub(crate) fn place(key: &Bytes) -> Place {
-    let mut digest = Digest::default();
-    digest.write(key);
-    (digest.finish(), key.clone())
+    (Digest::of(key), key.clone())
 }
 
 /// What has expired is dropped so much later: no clock may still take it for alive.
@@ -96,32 +93,17 @@ impl Table {
         range.into_iter().flatten()
     }
 
-    /// Takes over what somebody else knows of a key; false if that is nothing new.
-    pub(crate) fn merge(&mut self, place: &Place, other: &Known) -> bool {
-        let before = self.keys.get(place).map(|held| held.known.clone()).unwrap_or_default();
+    /// Takes over what somebody else knows of a key; what was kept before and what is now, unless that is the same.
+    pub(crate) fn merge(&mut self, place: &Place, other: &Known) -> Option<(Known, Known)> {
+        let nothing = Known::default();
+        let before = self.keys.get(place).map_or(&nothing, |held| &held.known);
         let mut after = before.clone();
         after.merge_knowing(&self.clock, other);
-        self.see(&mut after);
+        see(&mut self.clock, &mut after);
         let stands = |dot| after.standing.contains_key(dot) || after.seen.contains(*dot);
         let heard = other.standing.keys().all(|dot| stands(dot) || self.clock.contains(*dot));
         assert!(heard, "a write was told, and is neither here nor replaced");
-        if after == before {
-            return false;
-        }
-        self.put(place, &after);
-        true
-    }
-
-    /// What stands is seen, by all keys together.
-    fn see(&mut self, known: &mut Known) {
-        for dot in known.standing.keys() {
-            if !self.clock.contains(*dot) {
-                self.clock.insert(*dot);
-            }
-        }
-        known.seen.subtract(&known.standing.keys().copied().collect());
-        // Keys are fetched by their hashes, so a clock that catches up has about as many gaps as there are keys.
-        known.seen.shed(&self.clock);
+        (after != *before).then(|| (self.put(place, &after), after))
     }
 
     /// As a record says.
@@ -131,7 +113,7 @@ impl Table {
         mut known: Known,
         at: Position,
     ) -> Option<Position> {
-        self.see(&mut known);
+        see(&mut self.clock, &mut known);
         self.put(place, &known);
         self.wrote(place, at)
     }
@@ -143,8 +125,8 @@ impl Table {
         before
     }
 
-    /// Sets what is kept with a key.
-    fn put(&mut self, place: &Place, known: &Known) {
+    /// Sets what is kept with a key; what was before.
+    fn put(&mut self, place: &Place, known: &Known) -> Known {
         let seen = known.standing.keys().all(|dot| self.clock.contains(*dot));
         assert!(seen, "it stands, and the clock has not seen it");
         let held = self.keys.entry(place.clone()).or_default();
@@ -157,7 +139,7 @@ impl Table {
         self.due.extend(living.filter_map(|v| v.expires).map(|at| (at, place.clone())));
         note(&mut self.graves, place, known.standing.values().any(dead));
         note(&mut self.unsettled, place, !known.seen.is_empty());
-        held.known = known.clone(); // Without the room that merging has left in it.
+        core::mem::replace(&mut held.known, known.clone()) // Without the room that merging has left in it.
     }
 
     /// Removes a key of which nothing is worth keeping, and says where its newest record stands.
@@ -248,6 +230,16 @@ impl Table {
         assert_eq!(self.graves.contains(place), grave, "its grave is not on the list");
         assert_eq!(self.unsettled.contains(place), !known.seen.is_empty(), "its list is wrong");
     }
+}
+
+/// What stands is seen, by all keys together.
+fn see(clock: &mut Dots, known: &mut Known) {
+    known.standing.keys().for_each(|dot| clock.insert(*dot));
+    if !clock.covers(&known.seen) {
+        known.seen.subtract(&known.standing.keys().copied().collect());
+    }
+    // Keys are fetched by their hashes, so a clock that catches up has about as many gaps as there are keys.
+    known.seen.shed(clock);
 }
 
 fn note(list: &mut BTreeSet<Place>, place: &Place, is: bool) {

@@ -5,10 +5,9 @@
 //! and sums add up, so a write changes one number on each level.
 
 use crate::message::Part;
-use alloc::collections::BTreeMap;
 use clock::Dot;
 use core::hash::{Hash, Hasher};
-use stdx::Digest;
+use stdx::{Digest, Numbered};
 
 /// Parts of this depth are not divided further: 65,536 of them.
 pub(crate) const LEAVES: u64 = 2;
@@ -20,20 +19,19 @@ pub(crate) fn weight(dot: Dot) -> u64 {
     digest.finish()
 }
 
-/// Sums by part; where nothing stands there is no entry.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tree(BTreeMap<(u64, u64), u64>);
+/// The sum of a part, and those within it by their byte; where nothing stands there is no entry.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sums<T> {
+    sum: u64,
+    within: Numbered<u8, T>,
+}
+
+/// All of them, down to the [`LEAVES`].
+pub(crate) type Tree = Sums<Sums<u64>>;
 
 impl Part {
     /// All keys.
     pub(crate) const ALL: Part = Part { depth: 0, prefix: 0 };
-
-    /// The part of this depth that a hash belongs to.
-    fn of(hash: u64, depth: u64) -> Part {
-        assert!(depth <= LEAVES, "nothing is {depth} deep");
-        let prefix = if depth == 0 { 0 } else { hash >> (64 - 8 * depth) };
-        Part { depth, prefix }
-    }
 
     /// Its first and last hash, unless there is no such part.
     pub(crate) fn range(self) -> Option<(u64, u64)> {
@@ -55,31 +53,47 @@ impl Part {
     }
 }
 
+impl<T: Default> Sums<T> {
+    /// Adds to a part within by `add`, which says whether anything is left there.
+    fn add(&mut self, byte: u8, more: u64, add: impl FnOnce(&mut T) -> bool) {
+        self.sum = self.sum.wrapping_add(more);
+        if !self.within.contains_key(&byte) {
+            self.within.insert(byte, T::default());
+        }
+        if !self.within.get_mut(&byte).is_some_and(add) {
+            self.within.remove(&byte);
+        }
+        assert!(self.sum == 0 || !self.within.is_empty(), "a sum of nothing");
+    }
+}
+
 impl Tree {
     /// The sum of what stands for keys with this hash was `before` and is `after`.
     pub(crate) fn change(&mut self, hash: u64, before: u64, after: u64) {
-        if before == after {
-            return;
-        }
-        for depth in 0..=LEAVES {
-            let Part { prefix, .. } = Part::of(hash, depth);
-            let sum = self.0.entry((depth, prefix)).or_default();
-            *sum = sum.wrapping_sub(before).wrapping_add(after);
-            if *sum == 0 {
-                self.0.remove(&(depth, prefix));
-            }
-        }
+        let (more, [first, second, ..]) = (after.wrapping_sub(before), hash.to_be_bytes());
+        self.add(first, more, |branch| {
+            branch.add(second, more, |leaf| {
+                *leaf = leaf.wrapping_add(more);
+                *leaf != 0
+            });
+            !branch.within.is_empty()
+        });
     }
 
     /// The sum of a part.
     pub(crate) fn sum(&self, part: Part) -> u64 {
-        self.0.get(&(part.depth, part.prefix)).copied().unwrap_or(0)
+        let Some((hash, _)) = part.range() else { return 0 };
+        let [first, second, ..] = hash.to_be_bytes();
+        match (part.depth, self.within.get(&first)) {
+            (0, _) => self.sum,
+            (_, None) => 0,
+            (1, Some(branch)) => branch.sum,
+            (_, Some(branch)) => branch.within.get(&second).copied().unwrap_or(0),
+        }
     }
 
     /// The sums of the parts within, by their byte, without the empty ones.
     pub(crate) fn within(&self, part: Part) -> impl Iterator<Item = (u64, u64)> + '_ {
-        let (first, last) = (part.child(0), part.child(255));
-        let range = (first.depth, first.prefix)..=(last.depth, last.prefix);
-        self.0.range(range).map(|((_, prefix), sum)| (prefix & 255, *sum))
+        (0..256).map(move |byte| (byte, self.sum(part.child(byte)))).filter(|(_, sum)| *sum != 0)
     }
 }

@@ -82,18 +82,16 @@ impl Leaderless {
             past.subtract(&unseen.copied().collect());
             past.merge(&saw.into_iter().collect());
         }
-        let alive = |version: &Version| version.at(now.wall).is_some();
-        let (gone, stay): (Vec<_>, Vec<_>) =
-            standing.iter().partition(|(dot, _)| past.contains(**dot));
-        let count =
-            |versions: &[(&Dot, &Version)]| versions.iter().filter(|(_, v)| alive(v)).count();
-        let (replaced, beside) = (count(&gone), count(&stay));
+        let alive = |version: &&Version| version.at(now.wall).is_some();
+        let gone = standing.iter().filter(|(dot, _)| past.contains(**dot)).map(|(_, it)| it);
+        let stay = standing.iter().filter(|(dot, _)| !past.contains(**dot)).map(|(_, it)| it);
+        let (replaced, beside) = (gone.filter(alive).count(), stay.clone().filter(alive).count());
         // All that stands travels together, deletions and what has expired as well.
         let bytes: usize =
-            stay.iter().map(|(_, it)| EACH + it.value.as_ref().map_or(0, |it| it.len())).sum();
+            stay.clone().map(|it| EACH + it.value.as_ref().map_or(0, |it| it.len())).sum();
         if beside >= self.config.max_siblings || bytes >= BESIDE {
             // Early: nothing was done.
-            let failure = Failure::Siblings(if bytes >= BESIDE { stay.len() } else { beside });
+            let failure = Failure::Siblings(if bytes >= BESIDE { stay.count() } else { beside });
             return out.output_early(Output::Failed { context, failure });
         }
         let stamp = self.stamp.tick(now.wall);
@@ -137,7 +135,7 @@ impl Leaderless {
     pub(crate) fn outlook(&self) -> (u64, Hybrid) {
         let next = Hybrid { count: self.stamp.count + 1, node: NodeId(0), ..self.stamp };
         let (mut settled, mut horizon) = (self.counter.given, next);
-        for operation in self.operations.values() {
+        for (_, operation) in self.operations.iter() {
             let Task::Spread { write, dot, .. } = &operation.task else { continue };
             settled = settled.min(dot.count - 1);
             horizon = horizon.min(write.standing[dot].stamp);
@@ -148,7 +146,7 @@ impl Leaderless {
 
     /// Sends a write to the owners that lack it, and to whoever stands in for those that are silent.
     fn spread(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
-        let mut order = self.preference(now);
+        let mut order = if self.silent.is_empty() { Vec::new() } else { self.preference(now) };
         order.retain(|id| !self.config.owners.contains(*id) && !self.silent.contains(id));
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::Spread { write, missing, acks, .. } = &mut operation.task else { return };

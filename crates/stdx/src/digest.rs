@@ -13,6 +13,13 @@ impl Default for Digest {
 }
 
 impl Digest {
+    /// Of these bytes alone.
+    pub fn of(bytes: &[u8]) -> u64 {
+        let mut digest = Digest::default();
+        digest.write(bytes);
+        digest.finish()
+    }
+
     fn mix(&mut self, word: u64) {
         let mut z = (self.0 ^ word).wrapping_mul(0x9fb2_1c65_1e98_df25);
         z ^= z >> 35;

@@ -83,6 +83,12 @@ impl<K: Copy + Ord + Into<u64>, V> Numbered<K, V> {
         self.close_gaps();
     }
 
+    /// Removes all that are not to stay.
+    pub fn retain(&mut self, mut stays: impl FnMut(&V) -> bool) {
+        self.len -= self.values.iter_mut().filter_map(|it| it.take_if(|it| !stays(it))).count();
+        self.close_gaps();
+    }
+
     /// All, from `key` on and then from the lowest: for those who take turns.
     pub fn around(&self, key: K) -> impl Iterator<Item = (&K, &V)> {
         let (Ok(at) | Err(at)) = self.place(key);

@@ -144,7 +144,11 @@ impl Language for Words {
     }
 
     fn state(&self, core: &Abd) -> String {
-        let all = core.registers().map(|(key, held)| format!("{}: {}", text(key), version(held)));
+        let all = core
+            .registers()
+            .collect::<alloc::collections::BTreeMap<_, _>>()
+            .into_iter()
+            .map(|(key, held)| format!("{}: {}", text(key), version(held)));
         let prepared = core.prepared().map(|epoch| format!("epoch {epoch} may open"));
         let now = Standing {
             configuration: core.configuration().clone(),

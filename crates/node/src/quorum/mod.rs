@@ -8,7 +8,7 @@
 //! | `parcel`, `backlog` | the messages that can fill a link; how they wait for it |
 //! | `beaten` | ATOLL BEATEN: where the latest wins, what has lost |
 //! | `contract` | what of such a contract is served |
-//! | `run` | a batch of commands: what its keys need of the core, and its replies |
+//! | `run`, `waves` | a batch of commands: what its keys need of the core, in which order, and its replies |
 //! | `plan` | a command: what it reads or writes, or why it is refused |
 //! | `owners` | their keys go to other nodes |
 //! | `epochs` | so do registers, from one epoch to the next |
@@ -59,6 +59,7 @@ mod strays;
 mod survey;
 mod unlisted;
 mod walk;
+mod waves;
 
 pub(crate) use contract::built;
 pub(crate) use numbers::Numbers;
@@ -80,7 +81,7 @@ use leaderless::Leaderless;
 use protocol::{Effects, Protocol};
 use run::Running;
 use served::{Core, Said, Scratches, Step, Word};
-use stdx::{Duration, NodeId, Now, Position};
+use stdx::{Duration, NodeId, Now, Numbered, Position};
 use unlisted::Unlisted;
 use wire::resp::Args;
 
@@ -129,11 +130,11 @@ pub(crate) struct Quorums {
     parcels: VecDeque<parcel::Parcel>,
     backlogs: BTreeMap<(NodeId, backlog::Lane), backlog::Backlog>,
     /// Batches of commands, by the number of the gateway's request.
-    running: BTreeMap<u64, Running>,
+    running: Numbered<u64, Running>,
     /// Of partitions that are written while their keys are copied.
     gates: BTreeMap<GroupId, gate::Gate>,
     /// What the cores were asked, for which key of which command of which batch.
-    asked: BTreeMap<u64, run::Part>,
+    asked: Numbered<u64, run::Part>,
     contexts: u64,
     /// The sum of the members' weights.
     weight: u64,
@@ -184,8 +185,8 @@ impl Quorums {
 
     /// Nor is what these were asked; they are in order.
     fn forget(&mut self, gone: &[GroupId]) {
-        self.running.retain(|_, running| gone.binary_search(&running.group()).is_err());
-        self.asked.retain(|_, part| self.running.contains_key(&part.number()));
+        self.running.retain(|running| gone.binary_search(&running.group()).is_err());
+        self.asked.retain(|part| self.running.contains_key(&part.number()));
     }
 
     /// So much was logged before `at`.
@@ -412,7 +413,12 @@ impl Node {
         let (identity, vouching, logged) = (self.identity, &self.vouching, &mut self.logged);
         let step = Step { now, identity, vouching, info: &member.info, logged, said, parcels };
         let released = step.take(&mut member.core, word, effects, out);
-        self.timers.set(Timer::Quorum(id), member.core.deadline());
+        // It moves on with each answer; to ring early costs one look.
+        member
+            .core
+            .deadline()
+            .into_iter()
+            .for_each(|at| self.timers.no_later(Timer::Quorum(id), at));
         self.post_parcels(now, out);
         released
     }

@@ -8,9 +8,9 @@ use super::numbers::Numbers;
 use super::offer::{self, Offer};
 use super::walk::{self, Walk};
 use crate::contract::Conflict;
-use clock::Dot;
+use clock::{Dot, Dots};
 use data::{Context, Db, Spec};
-use leaderless::{Known, Version};
+use leaderless::{Known, Request, Version};
 use stdx::{Bytes, NodeId, Now, WallClock};
 use wire::resp::{Args, Reply};
 
@@ -113,7 +113,7 @@ fn read_context(text: &str) -> Option<Vec<Dot>> {
 impl Plan {
     /// What to do for `args`, in the keyspace `name`.
     pub(super) fn of(args: &Args, name: &str, now: Now) -> Result<Plan, Reply> {
-        let Some(at) = addressed(args).filter(|_| args.is(0, "atoll")) else {
+        let Some(at) = args.is(0, "atoll").then(|| addressed(args)).flatten() else {
             return Plan::plain(args.clone(), Options::default(), name, now);
         };
         let mut plan = Plan::plain(inner(args, at), Options::parse(args, at)?, name, now)?;
@@ -179,6 +179,28 @@ impl Plan {
         }
     }
 
+    /// What the core is asked for one of its keys, outside of any session, where the contract says `r` and `w`.
+    pub(super) fn request(&self, context: u64, key: Bytes, (r, w): (u16, u16)) -> Request {
+        let (answers, floor) = (self.options.answers.unwrap_or(r.into()), Dots::default());
+        let (value, expires) = match &self.task {
+            Task::Read(_) | Task::Versions => {
+                let at_once = self.options.at_once.unwrap_or(0);
+                return Request::Read { context, key, answers, at_once, floor, alone: false };
+            }
+            Task::Set { value, expires } => (Some(value.clone()), *expires),
+            Task::Delete => (None, None),
+            Task::Walk(walk) => match walk.lists() {
+                Some((first, most)) => {
+                    return Request::List { context, first, most, answers, floor };
+                }
+                None => (None, None),
+            },
+        };
+        let (saw, acks) = (self.options.saw.clone(), self.options.acks.unwrap_or(w.into()));
+        let (after, beats) = Default::default();
+        Request::Write { context, key, value, expires, saw, after, beats, acks }
+    }
+
     /// The reply of a command that reads, from what the replicas know of each key.
     pub(super) fn answer(&self, known: &[Known], lww: bool, now: Now) -> Reply {
         match &self.task {
@@ -195,6 +217,12 @@ impl Plan {
                     [Reply::bulk(context)].into_iter().chain(values.map(Reply::Bulk)).collect(),
                 )
             }
+            Task::Read(args) if args.is(0, "get") => match visible(&known[0], lww, now.wall) {
+                Ok(version) => {
+                    version.and_then(|it| it.value.clone()).map_or(Reply::Null, Reply::Bulk)
+                }
+                Err(count) => siblings(&self.keys[0], count),
+            },
             Task::Read(args) => {
                 let mut table = Db::default();
                 for (key, known) in self.keys.iter().zip(known) {
@@ -261,6 +289,9 @@ fn sets_only(args: &Args) -> bool {
 
 /// The value and expiry that a SET, SETEX or PSETEX writes, or its error: as it runs elsewhere, on an empty table.
 fn written(args: &Args, now: Now) -> Result<(Bytes, Option<WallClock>), Reply> {
+    if args.len() == 3 {
+        return Ok((args.get(2).into(), None)); // SET without options.
+    }
     let mut table = Db::default();
     let reply = data::execute(&mut table, at(now), args);
     if reply.is_error() {

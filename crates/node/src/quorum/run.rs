@@ -1,28 +1,38 @@
-//! A batch of commands: each asks the core for each of its keys, and the replies go back together. Commands that
-//! share no key run side by side; those that do, one after the other, in the order in which the client sent them.
+//! A batch of commands: each asks the core for each of its keys, and the replies go back together.
+//!
+//! Unlike an entry of a log, a batch takes the longer the more commands it has. So it runs in stretches (`waves`),
+//! short ones while many keys are under way, and ends early rather than late: the gateway sends the rest anew.
 
 use super::offer::{sorry, too_few, wrong_clock};
 use super::plan::{Plan, Task, context, inner, is_lww};
 use super::served::{Core, Said, Word};
+use super::waves::{Stretch, Wave};
 use super::{Quorums, register, walk};
 use crate::api::ConnId;
 use crate::contract::{Contract, Replication};
 use crate::evidence::Rest;
-use crate::gateway::{Route, What, partly_done};
+use crate::gateway::{Owner, Route, What, partly_done};
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
 use crate::tables::out_of_memory;
 use abd::Tag;
-use alloc::collections::BTreeSet;
+use alloc::collections::VecDeque;
 use clock::{Dot, Dots};
 use data::Run;
-use leaderless::{Failure, Known, Output, Request};
+use leaderless::{Failure, Known, Output};
 use protocol::{Effects, Input};
 use stdx::{Bytes, Duration, NodeSet, Now};
 use wire::resp::{Args, Reply};
 
-/// Which key of which command of which batch the core was asked for.
+/// About so many keys are under way at a node. More would only wait for each other, until replicas pass for silent.
+const WINDOW: usize = 8192;
+/// A stretch has room for so many whatever is under way: that may be for a partition without a quorum.
+const LEAST: usize = 16;
+/// Stretches begin within this part of a batch's time: less than a core leaves of it when it gives up.
+const EARLY: u32 = 8;
+
+/// Which key of which command of a batch's present wave the core was asked for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Part {
     number: u64,
@@ -31,10 +41,19 @@ pub(super) struct Part {
 }
 
 /// A batch on its way.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Running {
     group: GroupId,
+    /// To the commands of all stretches so far.
+    replies: Vec<Option<Reply>>,
+    /// The present wave, and those that are left of its stretch.
     commands: Vec<Command>,
+    waves: VecDeque<Wave>,
+    /// What the core is yet to be asked for this wave, and how many answers it owes.
+    unasked: VecDeque<Part>,
+    owed: usize,
+    /// Replicas were waited for in vain.
+    has_failed: bool,
 }
 
 impl Part {
@@ -47,15 +66,37 @@ impl Running {
     pub(super) fn group(&self) -> GroupId {
         self.group
     }
+
+    fn begin(&mut self, number: u64, wave: Wave) {
+        assert!(self.commands.iter().all(|it| it.missing == 0), "a wave overtakes another");
+        self.commands = Vec::with_capacity(wave.len());
+        for (command, (place, plan)) in wave.into_iter().enumerate() {
+            let missing = plan.keys.len();
+            self.unasked.extend((0..missing).map(|key| Part { number, command, key }));
+            self.commands.push(Command { place, plan, answers: vec![None; missing], missing });
+        }
+    }
+
+    /// Notes an answer of the core; true if its command has all now.
+    fn hears(&mut self, part: Part, answer: Answer) -> bool {
+        self.has_failed |=
+            matches!(answer, Answer::Failed(why) if !matches!(why, Failure::Siblings(_)));
+        self.owed -= 1;
+        let command = &mut self.commands[part.command];
+        command.answers[part.key] = Some(answer);
+        command.missing -= 1;
+        command.missing == 0
+    }
 }
 
 #[derive(Clone, Debug)]
-enum Command {
-    /// Waits for earlier ones that have a key of it.
-    Waits(Plan),
-    /// By key, what the core has answered.
-    Asked(Plan, Vec<Option<Answer>>),
-    Done(Reply),
+struct Command {
+    /// In its batch.
+    place: usize,
+    plan: Plan,
+    /// By key, what the core has answered; and for how many it has not.
+    answers: Vec<Option<Answer>>,
+    missing: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -101,28 +142,17 @@ impl Answer {
 }
 
 impl Command {
-    fn keys(&self) -> &[Bytes] {
-        match self {
-            Command::Waits(plan) | Command::Asked(plan, _) => &plan.keys,
-            Command::Done(_) => &[],
-        }
-    }
-
-    /// Whether it is about all keys, and so runs alone.
-    fn walks(&self) -> bool {
-        let (Command::Waits(plan) | Command::Asked(plan, _)) = self else { return false };
-        matches!(plan.task, Task::Walk(_))
+    /// Keys that were read at the same time as others, and miss what comes `before` these.
+    fn missed(&self, before: &Dots) -> impl Iterator<Item = usize> {
+        (0..self.answers.len()).filter(|key| matches!(&self.answers[*key], Some(Answer::Known(known, _)) if !known.seen.covers(before)))
     }
 }
 
-impl Quorums {
-    /// A command that a core was asked for, and what it has answered so far.
-    fn command(&mut self, of: Part) -> Option<(&mut Plan, &mut Vec<Option<Answer>>)> {
-        match &mut self.running.get_mut(&of.number)?.commands[of.command] {
-            Command::Asked(plan, answers) => Some((plan, answers)),
-            Command::Waits(_) | Command::Done(_) => None,
-        }
-    }
+/// What a keyspace over quorums has no means for.
+fn not_offered(what: &str, name: &str) -> Reply {
+    Reply::err(format!(
+        "ERR {what} not offered by keyspace {name}, which is over quorums: its replicas decide nothing together"
+    ))
 }
 
 impl Node {
@@ -191,157 +221,147 @@ impl Node {
     pub(super) fn run_batch(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         assert!(!self.quorums.running.contains_key(&number), "a batch is begun twice");
         let Some(op) = self.gateway.ops.get(&number) else { return };
-        let (group, operation) = (op.group, op.operation.clone());
+        let group = op.group;
         if let Some(epoch) = self.outdated(group, op.epoch) {
             return self.resolve(now, number, Outcome::Stale(epoch), out);
         }
         let member = self.quorums.members.get_mut(&group).expect("it is held here");
-        member.heat.note(now, &operation, op.write);
-        member.load.note(now, &operation, op.write);
-        self.mark(now, number, None);
-        let member = &self.quorums.members[&group];
-        let keyspace = &member.info.keyspace;
-        let stamps = is_lww(keyspace.contract.conflict.as_ref());
-        let off = self.clocks.off.filter(|_| stamps);
-        let (name, least) = (&keyspace.name, least_acks(&keyspace.contract));
-        let refuse = |what: &str| {
-            Command::Done(Reply::err(format!(
-                "ERR {what} not offered by keyspace {name}, which is over quorums: its replicas decide nothing together"
-            )))
-        };
-        let registers = matches!(member.core, Core::Registers(_));
-        let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
-        let planned = |args: &Args| match registers {
-            true => register::plan(args, name),
-            false => Plan::of(args, name, now)?.with(numbers).marked(mark, self.config.planted),
-        };
-        let full = self.is_quorum_full(group);
-        let early = self.level < crate::level::WALK;
-        let plan = |item: Item| match item {
-            Item::Command(args) => match planned(&args) {
-                Ok(plan) if plan.options.acks.is_some_and(|acks| acks < least) => {
-                    Command::Done(too_few(name, least))
-                }
-                Ok(plan) if early && matches!(plan.task, Task::Walk(_)) => {
-                    refuse("until all nodes speak feature level 3 this is")
-                }
-                Ok(plan) if off.is_some() && plan.writes() => {
-                    Command::Done(wrong_clock(name, off.unwrap_or_default()))
-                }
-                Ok(Plan { task: Task::Set { .. }, .. }) if full => {
-                    Command::Done(out_of_memory(&Item::Command(args)))
-                }
-                Ok(plan) => Command::Waits(plan),
-                Err(error) => Command::Done(error),
-            },
-            Item::Exec { .. } => refuse("transactions are"),
-            Item::Index | Item::Caller(_) | Item::Effects { .. } => refuse("this is"),
-        };
-        let commands = match operation {
+        member.heat.note(now, &op.operation, op.write);
+        member.load.note(now, &op.operation, op.write);
+        let refuse = |what| vec![Some(not_offered(what, &member.info.keyspace.name))];
+        let replies = match &op.operation {
             Operation::Batch(items) | Operation::BatchFull(items) => {
-                items.into_iter().map(plan).collect()
+                Vec::with_capacity(items.len())
             }
-            Operation::Modified(_) => vec![refuse("WATCH is")],
-            _ => vec![refuse("this is")],
+            Operation::Modified(_) => refuse("WATCH is"),
+            _ => refuse("this is"),
         };
-        self.quorums.running.insert(number, Running { group, commands });
+        self.mark(now, number, None);
+        self.quorums.running.insert(number, Running { group, replies, ..Running::default() });
         self.go_on_running(now, number, out);
         self.settle_quorums(now, out);
     }
 
-    /// Begins the commands of a batch that need wait for none before them; answers it if all are done.
+    fn running(&mut self, number: u64) -> &mut Running {
+        self.quorums.running.get_mut(&number).expect("it runs")
+    }
+
+    /// Asks the core all that need wait for no answer; answers the batch when it is over.
     fn go_on_running(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
-        let Some(running) = self.quorums.running.get_mut(&number) else { return };
-        let group = running.group;
-        let ordered = self.is_ordered(number, group);
-        let running = self.quorums.running.get_mut(&number).expect("just seen");
-        let (mut busy, mut begun, mut alone) = (BTreeSet::new(), Vec::new(), ordered);
-        for (at, command) in running.commands.iter_mut().enumerate() {
-            let apart = command.keys().iter().all(|key| !busy.contains(key));
-            alone |= command.walks();
-            let free = apart && (busy.is_empty() || !alone);
-            busy.extend(command.keys().iter().cloned());
-            if let Command::Waits(plan) = command
-                && free
-            {
-                begun.push((at, plan.clone()));
-                *command = Command::Asked(plan.clone(), vec![None; plan.keys.len()]);
+        loop {
+            let running = self.running(number);
+            if let Some(part) = running.unasked.pop_front_if(|_| running.owed < WINDOW) {
+                running.owed += 1;
+                self.ask_core(now, part, out);
+            } else if running.owed > 0 {
+                return;
+            } else if let Some(wave) = running.waves.pop_front() {
+                running.begin(number, wave);
+            } else if self.is_over(now, number) {
+                let replies = self.quorums.running.remove(&number).expect("it runs").replies;
+                let replies = replies.into_iter().map(|it| it.expect("its stretch is over"));
+                return self.resolve(now, number, Outcome::Done(replies.collect()), out);
+            } else {
+                self.take_stretch(now, number);
             }
         }
-        if running.commands.iter().all(|command| matches!(command, Command::Done(_))) {
-            let done = self.quorums.running.remove(&number).expect("just seen").commands;
-            let reply = |command| match command {
-                Command::Done(reply) => reply,
-                Command::Waits(_) | Command::Asked(..) => unreachable!("all are done"),
-            };
-            return self.resolve(
-                now,
-                number,
-                Outcome::Done(done.into_iter().map(reply).collect()),
-                out,
-            );
+    }
+
+    /// The items of a batch that were in no stretch yet.
+    fn rest_of(&self, number: u64) -> &[Item] {
+        match &self.gateway.ops[&number].operation {
+            Operation::Batch(items) | Operation::BatchFull(items) => {
+                &items[self.quorums.running[&number].replies.len()..]
+            }
+            _ => &[],
         }
-        for (command, plan) in begun {
-            for key in 0..plan.keys.len() {
-                self.ask_core(now, group, Part { number, command, key }, &plan, out);
+    }
+
+    /// Between two stretches. Without a quorum it does not end early: each stretch would take a request's whole time.
+    fn is_over(&self, now: Now, number: u64) -> bool {
+        let (op, running) = (&self.gateway.ops[&number], &self.quorums.running[&number]);
+        let is_late = || {
+            let Owner::Conn(id, _) = op.owner else { return false };
+            let busy = self.gateway.conns.get(&id).and_then(|conn| conn.busy.as_ref());
+            busy.is_some_and(|it| {
+                matches!(it.what, What::Batch(_))
+                    && now.mono > it.since + it.deadline.since(it.since) / EARLY
+            })
+        };
+        self.rest_of(number).is_empty()
+            || !running.replies.is_empty() && !running.has_failed && is_late()
+    }
+
+    fn take_stretch(&mut self, now: Now, number: u64) {
+        let Running { group, ref replies, .. } = self.quorums.running[&number];
+        let (first, mut replies) = (replies.len(), Vec::new());
+        let room = LEAST.max(WINDOW.saturating_sub(self.quorums.asked.len()) / 8);
+        let mut stretch = Stretch::new(room, self.is_ordered(number, group));
+        for plan in self.rest_of(number).iter().map(self.planner(now, number, group)) {
+            match plan.map(|plan| stretch.takes(first + replies.len(), plan)) {
+                Ok(false) => break,
+                taken => replies.push(taken.err()),
+            }
+        }
+        assert!(!replies.is_empty(), "a stretch of nothing");
+        let running = self.running(number);
+        running.replies.append(&mut replies);
+        running.waves = stretch.waves;
+    }
+
+    /// What an item of this batch needs of the core just now, or why it is refused.
+    fn planner(
+        &self,
+        now: Now,
+        number: u64,
+        group: GroupId,
+    ) -> impl Fn(&Item) -> Result<Plan, Reply> {
+        let member = &self.quorums.members[&group];
+        let keyspace = &member.info.keyspace;
+        let off = self.clocks.off.filter(|_| is_lww(keyspace.contract.conflict.as_ref()));
+        let (name, least) = (&keyspace.name, least_acks(&keyspace.contract));
+        let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
+        let is_full = self.is_quorum_full(group);
+        move |item| {
+            let plan = match (item, &member.core) {
+                (Item::Command(args), Core::Registers(_)) => register::plan(args, name)?,
+                (Item::Command(args), Core::Versions(_)) => {
+                    Plan::of(args, name, now)?.with(numbers).marked(mark, self.config.planted)?
+                }
+                (Item::Exec { .. }, _) => return Err(not_offered("transactions are", name)),
+                _ => return Err(not_offered("this is", name)),
+            };
+            match (&plan.task, off) {
+                _ if plan.options.acks.is_some_and(|acks| acks < least) => {
+                    Err(too_few(name, least))
+                }
+                (Task::Walk(_), _) if self.level < crate::level::WALK => {
+                    Err(not_offered("until all nodes speak feature level 3 this is", name))
+                }
+                (_, Some(off)) if plan.writes() => Err(wrong_clock(name, off)),
+                (Task::Set { .. }, _) if is_full => Err(out_of_memory(item)),
+                _ => Ok(plan),
             }
         }
     }
 
     /// Asks the core about one key of a command.
-    fn ask_core(
-        &mut self,
-        now: Now,
-        group: GroupId,
-        part: Part,
-        plan: &Plan,
-        out: &mut Effects<Node>,
-    ) {
-        self.quorums.contexts += 1;
-        let context = self.quorums.contexts;
-        self.quorums.asked.insert(context, part);
-        let word = self.quorum_request((group, context), part, plan);
+    fn ask_core(&mut self, now: Now, part: Part, out: &mut Effects<Node>) {
+        let Quorums { contexts, asked, running, members, .. } = &mut self.quorums;
+        *contexts += 1;
+        asked.insert(*contexts, part);
+        let Running { group, ref commands, .. } = running[&part.number];
+        let plan = &commands[part.command].plan;
+        let key = plan.keys[part.key].clone();
+        let word = match members[&group].info.keyspace.contract.replication {
+            Replication::Quorum { r, w, .. } => {
+                let mut request = plan.request(*contexts, key, (r, w));
+                self.within_session(part.number, group, &mut request);
+                Word::Versions(Input::Request(request))
+            }
+            _ => Word::Registers(Input::Request(register::request(*contexts, &plan.task, key))),
+        };
         self.drive_quorum(now, group, word, out);
-    }
-
-    fn quorum_request(
-        &mut self,
-        (group, context): (GroupId, u64),
-        Part { number, key, .. }: Part,
-        plan: &Plan,
-    ) -> Word {
-        let contract = &self.quorums.members[&group].info.keyspace.contract;
-        let Replication::Quorum { r, w, .. } = contract.replication else {
-            let request = register::request(context, &plan.task, plan.keys[key].clone());
-            return Word::Registers(Input::Request(request));
-        };
-        let (key, options) = (plan.keys[key].clone(), &plan.options);
-        let acks = options.acks.unwrap_or(w.into());
-        let (value, expires) = match &plan.task {
-            Task::Read(_) | Task::Versions => {
-                let answers = options.answers.unwrap_or(r.into());
-                let floor = self.floor_of(number, group);
-                let at_once = options.at_once.unwrap_or(0);
-                let alone = self.reads_alone(number, group);
-                let read = Request::Read { context, key, answers, at_once, floor, alone };
-                return Word::Versions(Input::Request(read));
-            }
-            Task::Set { value, expires } => (Some(value.clone()), *expires),
-            Task::Delete => (None, None),
-            Task::Walk(walk) => {
-                if let Some((first, most)) = walk.lists() {
-                    let answers = options.answers.unwrap_or(r.into());
-                    let floor = self.floor_of(number, group);
-                    let list = Request::List { context, first, most, answers, floor };
-                    return Word::Versions(Input::Request(list));
-                }
-                (None, None)
-            }
-        };
-        let (saw, after) = (options.saw.clone(), self.past_of(number, group));
-        let beats = self.beats_of(number, group);
-        let write = Request::Write { context, key, value, expires, saw, after, beats, acks };
-        Word::Versions(Input::Request(write))
     }
 
     /// Handles what the cores have said, and what follows from it, until nothing is left.
@@ -357,19 +377,10 @@ impl Node {
                 self.quorums.running.remove(&part.number); // Given up, or its client is gone.
                 continue;
             }
-            if let Some((_, answers)) = self.quorums.command(part) {
-                answers[part.key] = Some(answer);
+            if self.running(part.number).hears(part, answer) && !self.asks_on(group, part) {
+                self.quorum_answered(now, part);
             }
-            let mut missed = self.missed_with(part);
-            let asked = self.quorums.command(part);
-            missed.extend(asked.into_iter().flat_map(|(plan, all)| walk::asks_next(plan, all)));
-            for (key, plan) in &missed {
-                self.ask_core(now, group, Part { key: *key, ..part }, plan, out);
-            }
-            self.quorum_answered(now, part);
-            if self.quorums.command(part).is_none() {
-                self.go_on_running(now, part.number, out);
-            }
+            self.go_on_running(now, part.number, out);
         }
     }
 
@@ -395,44 +406,28 @@ impl Node {
         }
     }
 
-    /// Keys of a command that were read at the same time as others, and miss what comes before these: they are to be
-    /// read again.
-    fn missed_with(&mut self, Part { number, command, .. }: Part) -> Vec<(usize, Plan)> {
-        let Some(running) = self.quorums.running.get(&number) else { return Vec::new() };
-        let (group, several) = (running.group, running.commands[command].keys().len() > 1);
-        let before = if several { self.before_of(number, group) } else { Dots::default() };
-        let running = self.quorums.running.get_mut(&number).expect("just seen");
-        let Command::Asked(plan, answers) = &mut running.commands[command] else {
-            return Vec::new();
-        };
-        if before.is_empty() || answers.iter().rev().any(Option::is_none) {
-            return Vec::new();
-        }
-        let mut missed = Vec::new();
-        for (key, answer) in answers.iter_mut().enumerate() {
-            let misses = |known: &Known| !known.seen.covers(&before);
-            if matches!(answer, Some(Answer::Known(known, ..)) if misses(known)) {
-                *answer = None;
-                missed.push((key, plan.clone()));
-            }
-        }
-        missed
+    /// The core has answered for each key of a command. True if some are to be read again, or others are next.
+    fn asks_on(&mut self, group: GroupId, part: Part) -> bool {
+        let several = self.running(part.number).commands[part.command].answers.len() > 1;
+        let before = if several { self.before_of(part.number, group) } else { Dots::default() };
+        let Running { commands, unasked, .. } = self.running(part.number);
+        let command = &mut commands[part.command];
+        let mut keys = walk::asks_next(&mut command.plan, &mut command.answers);
+        keys.extend(command.missed(&before));
+        command.missing = keys.len();
+        unasked.extend(keys.into_iter().map(|key| Part { key, ..part }));
+        command.missing > 0
     }
 
-    /// Answers a command if the core has answered for each of its keys.
+    /// Answers a command that has nothing more to ask.
     fn quorum_answered(&mut self, now: Now, part: Part) {
-        let Some(running) = self.quorums.running.get_mut(&part.number) else { return };
+        let running = self.quorums.running.get_mut(&part.number).expect("it runs");
         let keyspace = &self.quorums.members[&running.group].info.keyspace;
-        let command = &mut running.commands[part.command];
-        let Command::Asked(plan, answers) = command else { return };
-        // From the end: they come about in order.
-        if answers.iter().rev().any(Option::is_none) {
-            return;
-        }
+        let Command { place, plan, answers, .. } = &mut running.commands[part.command];
         let failed = failed(&keyspace.name, plan, answers);
         if failed.is_none() {
             let rests = || answers.iter().flatten().filter_map(Answer::rests_on).collect();
-            self.gateway.note_evidence(part.number, part.command, &keyspace.contract, rests);
+            self.gateway.note_evidence(part.number, *place, &keyspace.contract, rests);
         }
         let mut known = Vec::new();
         let mut deleted = 0;
@@ -455,7 +450,7 @@ impl Node {
             counters.no_quorum += u64::from(text.starts_with("CLUSTERDOWN"));
             counters.unknown += u64::from(text.starts_with("UNKNOWN"));
         }
-        *command = Command::Done(reply);
+        running.replies[*place] = Some(reply);
     }
 }
 

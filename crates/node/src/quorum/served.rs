@@ -205,6 +205,9 @@ impl Step<'_> {
         effects.rebase(out);
         core.step(self.now, input, effects);
         core.check();
+        if effects.is_empty() {
+            return false;
+        }
         let (group, from, identity) = (self.info.group, self.info.replica, self.identity);
         let drained = effects.drain();
         for record in drained.records {

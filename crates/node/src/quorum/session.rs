@@ -8,7 +8,7 @@ use crate::message::GroupId;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use clock::Dots;
-use leaderless::{Guarantees, Known, Output, Session};
+use leaderless::{Guarantees, Known, Output, Request, Session};
 use stdx::Mutant;
 use wire::resp::{Args, Reply};
 use wire::wire_enum;
@@ -112,13 +112,24 @@ impl Node {
         Some((guarantees(promised.with(*chosen)), met.entry(group).or_default()))
     }
 
-    /// Whether no session hears what the answer to a read has seen of other keys.
-    pub(super) fn reads_alone(&mut self, number: u64, group: GroupId) -> bool {
-        self.level >= crate::level::DISKLESS_READS && self.session_of(number, group).is_none()
+    /// Adds to what the core is asked what the session demands, or that there is none.
+    pub(super) fn within_session(&mut self, number: u64, group: GroupId, request: &mut Request) {
+        match (self.session_of(number, group).is_some(), request) {
+            (false, Request::Read { alone, .. }) => {
+                *alone = self.level >= crate::level::DISKLESS_READS;
+            }
+            (true, Request::Read { floor, .. } | Request::List { floor, .. }) => {
+                *floor = self.floor_of(number, group);
+            }
+            (true, Request::Write { after, beats, .. }) => {
+                (*after, *beats) = (self.past_of(number, group), self.beats_of(number, group));
+            }
+            _ => {}
+        }
     }
 
     /// What a read must not miss.
-    pub(super) fn floor_of(&mut self, number: u64, group: GroupId) -> Dots {
+    fn floor_of(&mut self, number: u64, group: GroupId) -> Dots {
         let Some((has, session)) = self.session_of(number, group) else { return Dots::default() };
         let floor = session.floor(has);
         self.with_mark(number, group, floor)
@@ -147,14 +158,14 @@ impl Node {
     }
 
     /// What comes before a write.
-    pub(super) fn past_of(&mut self, number: u64, group: GroupId) -> Dots {
+    fn past_of(&mut self, number: u64, group: GroupId) -> Dots {
         let ordered = self.session_of(number, group).filter(|(has, _)| has.are_ordered());
         let past = ordered.map(|(has, session)| session.past(has));
         past.map(|past| self.with_mark(number, group, past)).unwrap_or_default()
     }
 
     /// What a write must not lose to.
-    pub(super) fn beats_of(&mut self, number: u64, group: GroupId) -> Dots {
+    fn beats_of(&mut self, number: u64, group: GroupId) -> Dots {
         let reads_it = self.session_of(number, group).filter(|(has, _)| has.read_your_writes);
         let beats = reads_it.map(|(has, session)| session.beats(has));
         beats.map(|beats| self.with_mark(number, group, beats)).unwrap_or_default()

@@ -25,8 +25,7 @@ impl Word {
 }
 
 impl Node {
-    /// What the owner here knows. Registers are in the order of their keys, so a sample of them costs a look at all:
-    /// there is one only if it is `wanted`, or the partition is too large.
+    /// What the owner here knows. There is a sample only if it is `wanted`, or the partition is too large.
     pub(crate) fn survey_quorum(&self, id: GroupId, wanted: bool) -> Option<Surveyed<'_>> {
         let member = self.quorums.members.get(&id)?;
         let most = if wanted || self.config.sizes.is_too_large(member.weight) { SAMPLE } else { 0 };
@@ -34,11 +33,10 @@ impl Node {
             Core::Versions(core) => {
                 (core.counts().keys, core.keys().take(most).map(|(key, _)| key.clone()).collect())
             }
-            Core::Registers(core) => {
-                let count = core.registers().size_hint().0;
-                let spread = core.registers().step_by(count / SAMPLE + 1).take(most);
-                (count, spread.map(|(key, _)| key.clone()).collect())
-            }
+            Core::Registers(core) => (
+                core.registers().len(),
+                core.registers().take(most).map(|(key, _)| key.clone()).collect(),
+            ),
         };
         let (looked, sample) = (all.len() as u64, self.without_strays(id, all));
         let own = |whole: u64| (whole * sample.len() as u64).checked_div(looked).unwrap_or(whole);

@@ -128,13 +128,13 @@ impl Walk {
     }
 }
 
-/// What a command asks next, if it goes through all keys and has come to the end of a step.
-pub(super) fn asks_next(plan: &mut Plan, answers: &mut Vec<Option<Answer>>) -> Vec<(usize, Plan)> {
+/// About which of its keys a command asks next, if it goes through all keys and has come to the end of a step.
+pub(super) fn asks_next(plan: &mut Plan, answers: &mut Vec<Option<Answer>>) -> Vec<usize> {
     let Task::Walk(walk) = &mut plan.task else { return Vec::new() };
     let ready = |answer: &Option<Answer>| !matches!(answer, None | Some(Answer::Failed(_)));
     let next = if answers.iter().all(ready) { walk.goes_on(answers) } else { None };
     let Some(keys) = next else { return Vec::new() };
     plan.keys = keys;
     *answers = vec![None; plan.keys.len()];
-    (0..plan.keys.len()).map(|key| (key, plan.clone())).collect()
+    (0..plan.keys.len()).collect()
 }

@@ -20,6 +20,10 @@ fn it_answers_as_a_tree_does() {
                     ours.remove_below(old);
                     tree = tree.split_off(&old);
                 }
+                10 if seed % 7 == 0 => {
+                    ours.retain(|it| it % 5 != step % 5);
+                    tree.retain(|_, it| *it % 5 != step % 5);
+                }
                 _ => assert_eq!(ours.remove(&old), tree.remove(&old), "seed {seed}"),
             }
             assert_eq!(ours.get(&old), tree.get(&old), "seed {seed}");
