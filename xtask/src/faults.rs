@@ -1,5 +1,5 @@
 //! `cargo xtask faults [SECONDS]`: what the real binary does when its leader is killed, paused, on a slow disk or on a
-//! full one, under load; each history is judged linearizable or the command fails.
+//! full one, or all disks stall, under load; each history is judged linearizable or the command fails.
 //!
 //! Writes docs/measurements/<date>-faults.md, and in a folder of the same name a page per fault with the answers over
 //! time. `ATOLL` names a binary; without it a release build is made.
@@ -14,10 +14,12 @@ use std::process::Command;
 const SECONDS: u64 = 40;
 
 /// Names of `atoll bench --nemesis`, and what they do.
-const FAULTS: [(&str, &str); 4] = [
+const FAULTS: [(&str, &str); 6] = [
     ("kill-leader", "`kill -9` of the leader, back after 1.5 s, again and again"),
     ("pause-leader", "SIGSTOP of the leader for 10 s, again and again"),
     ("slow-disk", "200 ms more for each sync of the leader, for 10 s, again and again"),
+    ("slow-disks", "1 s more for each sync of all nodes, for 10 s, again and again"),
+    ("hung-disks", "no node syncs for 10 s, again and again"),
     (
         "full-disk",
         "the leader's disk is full: it ends, and is back 10 s later with space, again and again",

@@ -45,6 +45,7 @@ pub(crate) struct Config {
     pub(crate) request_timeout: Duration,
     pub(crate) requirepass: Option<String>,
     pub(crate) cluster_mode: bool,
+    pub(crate) pipeline_order: Order,
     pub(crate) tls: Option<server::TlsOptions>,
     pub(crate) max_value: usize,
     pub(crate) max_clients: Option<usize>,
@@ -60,6 +61,16 @@ pub(crate) struct Config {
     pub(crate) sizes: node::Sizes,
     pub(crate) log_level: Option<Level>,
     pub(crate) log_format: Option<Format>,
+}
+
+/// Whether the commands of a pipeline keep their order from one partition to another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Order {
+    #[default]
+    All,
+    /// Only those that share a key do.
+    Key,
 }
 
 /// A founding member of the cluster.
@@ -134,6 +145,8 @@ struct File {
     requirepass: Option<Spanned<String>>,
     #[serde(default)]
     cluster_mode: bool,
+    #[serde(default)]
+    pipeline_order: Order,
     tls: Option<tls::Tls>,
     #[serde(default, deserialize_with = "size")]
     max_value: Option<u64>,
@@ -212,6 +225,7 @@ impl Config {
             request_timeout: read.request_timeout.unwrap_or(nodes::REQUEST_TIMEOUT),
             requirepass: read.requirepass.map(Spanned::into_inner),
             cluster_mode: read.cluster_mode,
+            pipeline_order: read.pipeline_order,
             tls: read.tls.map(Into::into),
             max_value: max_value.expect("a size is limited to what a usize holds"),
             max_clients: read.max_clients,

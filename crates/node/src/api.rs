@@ -224,6 +224,11 @@ pub enum Event {
         /// What is wrong with it.
         reason: String,
     },
+    /// A sync of the log here has not ended for four election timeouts; or that is over.
+    Disk {
+        /// Which of the two.
+        hangs: bool,
+    },
     /// The clock of this node is wrong, or right again.
     Clock {
         /// By how much it is ahead of most others; below zero: behind them. None: right again.
@@ -316,6 +321,8 @@ pub struct ClientsConfig {
     pub requirepass: Option<String>,
     /// Whether CLUSTER answers clients that want a Redis cluster, and INFO and HELLO say that this is one.
     pub cluster_mode: bool,
+    /// Whether pipelined commands that share no key may overtake each other, unless a client says otherwise.
+    pub is_ordered_by_key: bool,
     /// Chance that nobody can guess, from the kernel: what ACL GENPASS makes passwords of. The server fills it in; a
     /// simulated node needs none.
     pub secret: [u8; 32],
@@ -480,6 +487,8 @@ pub struct ReplicaStatus {
     pub spooled: u64,
     /// Whether it differs from what a majority holds, and is being rebuilt.
     pub quarantined: bool,
+    /// Whether its group takes no writes, because too many disks do not sync.
+    pub stalled: bool,
     /// Why it is not served, if so.
     pub damaged: Option<String>,
 }

@@ -7,10 +7,11 @@
 //! | file | what |
 //! | --- | --- |
 //! | `pump` | takes queued commands and turns them into local answers or requests |
+//! | `batch`, `deal` | which of them travel together; batches side by side, for clients that allow it |
 //! | `route` | which group serves a command |
 //! | `spread` | one command over several groups, each key by itself |
 //! | `ops` | requests to groups: sent, sent again, answered, given up |
-//! | `finish` | from outcomes to replies |
+//! | `finish`, `expire` | from outcomes to replies; if none came in time |
 //! | `local` | commands answered here: HELLO, AUTH, SELECT, ... |
 //! | `config` | CONFIG |
 //! | `tracking` | CLIENT TRACKING |
@@ -40,6 +41,8 @@ mod block;
 mod client;
 mod cluster;
 mod config;
+mod deal;
+mod expire;
 mod explain;
 mod finish;
 mod functions;
@@ -89,8 +92,10 @@ pub(crate) struct Gateway {
     pub(crate) waiting: BTreeSet<ConnId>,
     /// Keyspaces being declared, driven by the catalog's leader.
     pub(crate) declarations: BTreeMap<String, Declaration>,
-    /// Keyspaces whose keys change hands, driven by the same.
+    /// Keyspaces whose keys change hands, if this node drives that.
     pub(crate) reshards: BTreeMap<String, crate::reshard::Progress>,
+    /// Since when the present stages of all such are known here, by epoch.
+    pub(crate) stages: BTreeMap<u64, Instant>,
     /// Numbers requests within this life; never reused.
     pub(crate) next: u64,
     /// How large partitions are, as far as the catalog's leader has asked.
@@ -171,6 +176,16 @@ pub(crate) struct Conn {
     /// The channels it listens to.
     pub(crate) listens: BTreeSet<(pubsub::Kind, Bytes)>,
     pub(crate) queue: VecDeque<Args>,
+    /// How many commands it has sent, and how many of them MONITOR has had its chance to show.
+    pub(crate) received: u64,
+    pub(crate) shown: u64,
+    /// Commands that share no key may overtake each other (`deal`).
+    pub(crate) is_ordered_by_key: bool,
+    /// Replies to queued commands that have, by their numbers.
+    pub(crate) ahead: BTreeMap<u64, Reply>,
+    pub(crate) ahead_bytes: usize,
+    /// Its last deal was routed by an old catalog.
+    pub(crate) was_stale: bool,
     pub(crate) busy: Option<Busy>,
     /// The first queued command was checked against the newest catalog.
     pub(crate) fresh: bool,
@@ -228,6 +243,8 @@ pub(crate) struct Busy {
 pub(crate) enum What {
     /// One part; a reply for each command. The row of them all, if they have the same.
     Batch(Option<&'static data::Spec>),
+    /// A part for each of several batches.
+    Dealt,
     /// One part; its reply and those made here become EXEC's.
     Exec {
         /// Replies of queued commands that need no group, by place.
@@ -271,7 +288,7 @@ pub(crate) enum What {
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
     pub(crate) group: GroupId,
-    /// Positions of this group's keys in the command.
+    /// Positions of this group's keys in the command; or of its commands in a deal.
     pub(crate) keys: Vec<usize>,
     /// The request, until it is answered.
     pub(crate) op: Option<u64>,

@@ -265,7 +265,7 @@ impl Group {
         (self.raft.quorum_heard(now.mono), of, protocol::quorum::majority(of))
     }
 
-    pub(crate) fn status(&self, _now: Now) -> ReplicaStatus {
+    pub(crate) fn status(&self, now: Now) -> ReplicaStatus {
         ReplicaStatus {
             keyspace: self.info.keyspace.name.clone(),
             term: self.raft.term(),
@@ -278,6 +278,7 @@ impl Group {
             snapshots: self.snapshots,
             spooled: self.spool.as_ref().map_or(0, |spool| spool.bytes()),
             quarantined: self.is_quarantined(),
+            stalled: self.raft.is_stalled(now.mono),
             damaged: None,
         }
     }

@@ -119,7 +119,11 @@ impl Heat {
         let items = items.strip_prefix(&[Item::Index]).unwrap_or(items);
         // Nor is the first of a batch with scripts a command.
         let scripts = matches!(items, [Item::Caller(_) | Item::Effects { .. }, ..]);
-        let items = &items[usize::from(scripts)..];
+        self.note_items(now, &items[usize::from(scripts)..], writes);
+    }
+
+    /// These commands were asked.
+    pub(crate) fn note_items(&mut self, now: Now, items: &[Item], writes: bool) {
         let key = |nth: usize| items[nth].commands().flat_map(data::command_keys).next();
         self.count(now, (items.len() as u64, writes), key);
     }

@@ -32,7 +32,7 @@ use crate::clocks::Reading;
 use crate::contract::TableKind;
 use crate::group::Group;
 use crate::message::{Content, GroupId};
-use crate::progress::{Held, Sending};
+use crate::progress::{Held, ITSELF, Sending};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
@@ -103,6 +103,8 @@ pub(crate) struct Leaders {
     missed: BTreeMap<NodeId, (u32, Instant)>,
     /// This node is about to be stopped.
     resigned: bool,
+    /// What the operator has last heard of its log.
+    is_stuck: bool,
 }
 
 /// How long records take to be durable: one at a time is followed.
@@ -158,6 +160,15 @@ impl Leaders {
     /// What is on its way to new replicas, from here and from others.
     pub(crate) fn sending(&self) -> impl Iterator<Item = &Sending> {
         self.peers.values().flat_map(|(_, peer)| &peer.sending).chain(&self.sending)
+    }
+
+    /// Peers that have said lately that they copy keys to this group.
+    pub(crate) fn drivers(&self, group: GroupId) -> impl Iterator<Item = NodeId> {
+        let drives = move |it: &Sending| (it.group, it.to) == (group, ITSELF);
+        self.peers
+            .iter()
+            .filter(move |(_, (_, peer))| peer.sending.iter().any(drives))
+            .map(|(node, _)| *node)
     }
 
     /// A peer says how it fares.
@@ -305,6 +316,14 @@ impl Node {
 
     /// How long this node takes, and whether that is slow.
     fn measure(&mut self, now: Now, out: &mut Effects<Node>) -> Duration {
+        let is_stuck = self
+            .leaders
+            .pulse
+            .sent
+            .is_some_and(|at| now.mono.since(at) > 2 * self.leaders_interval());
+        if core::mem::replace(&mut self.leaders.is_stuck, is_stuck) != is_stuck {
+            Node::event(out, crate::Event::Disk { hangs: is_stuck });
+        }
         let hangs = Some(self.engine.silence(now)).filter(|it| *it >= self.leaders_interval());
         let delay = self.leaders.pulse.take(now.mono).max(hangs.unwrap_or_default());
         let queueing = self.leaders.peers.keys().filter_map(|it| self.rates.queueing(*it)).min();

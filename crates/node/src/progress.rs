@@ -130,7 +130,7 @@ impl Node {
             Some((id, group.info.keyspace.node_of(to)?, view.bytes, of))
         });
         let keys = self.copied_ahead().map(|(group, bytes, of)| (group, ITSELF, bytes, of));
-        let sending = snapshots.chain(keys).chain(self.fetched()).map(|(group, to, bytes, of)| {
+        let sending = keys.chain(snapshots).chain(self.fetched()).map(|(group, to, bytes, of)| {
             let known = before.iter().find(|it| (it.group, it.to) == (group, to));
             let gained = bytes.saturating_sub(known.map_or(0, |it| it.bytes));
             let rate = gained.saturating_mul(1_000) / interval.as_millis().max(1) as u64;
@@ -146,6 +146,6 @@ impl Node {
 
     /// What it knows of keys that go to the group.
     pub(crate) fn told_of_keys(&self, group: GroupId) -> Option<&Sending> {
-        self.leaders.sending().find(|it| (it.group, it.to) == (group, ITSELF))
+        self.leaders.sending().find(|it| (it.group, it.to) == (group, ITSELF) && it.bytes > 0)
     }
 }

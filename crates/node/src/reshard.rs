@@ -24,7 +24,7 @@
 //! and a retry hears the same answer; or refused as stale, and then it is routed anew under a new number. So sessions
 //! stay where they are.
 //!
-//! **Crashes.** Whoever leads the catalog begins the present stage anew; every step may be repeated, and by two leaders
+//! **Crashes.** Whoever drives next (`driver`) begins the stage anew; every step may be repeated, and by two leaders
 //! at once. What an earlier leader has sent may arrive late: a group does what belongs to a stage only while it is
 //! closed since the epoch of that very stage and has not settled it, so late pieces never overwrite what was written
 //! since. Copies made ahead differ with the time at which they were made, so each attempt at them has an epoch of its
@@ -34,6 +34,10 @@
 //!
 //! **To give up** is to clear the new group instead of the old one. It needs both groups as everything here does; while
 //! one has no quorum the slice waits.
+
+mod driver;
+
+pub(crate) use driver::Attempt;
 
 use crate::catalog::{CATALOG_GROUP, Change, Handover, Keyspace, Reshard};
 use crate::contract::TableKind;
@@ -48,16 +52,18 @@ use crate::state::Node;
 use alloc::collections::BTreeMap;
 use data::{Lag, Left};
 use protocol::Effects;
-use stdx::{Bytes, Mutant, Now, WallClock};
+use stdx::{Bytes, Instant, Mutant, Now, WallClock};
 use wire::resp::Reply;
 
-/// How far the catalog's leader is with a stage. It remembers nothing that the next one would need.
+/// How far its driver is with a stage.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
     epoch: u64,
     step: Step,
     /// The one request under way: answers to any other are of an earlier attempt. 0 while it has to wait (`throttle`).
     op: u64,
+    /// When the last one was answered.
+    answered: Instant,
     /// Copied ahead: under which name the old group remembers what changes, and how many pieces of that have arrived.
     copy: u64,
     pieces: u64,
@@ -161,13 +167,18 @@ impl Progress {
         Progress { epoch, step, crowd, fewest: u64::MAX, ..Progress::default() }
     }
 
+    fn attempt(&self) -> Option<Attempt> {
+        (self.step != Step::CopyAnew)
+            .then_some(Attempt { epoch: self.epoch, answered: self.answered })
+    }
+
     /// So many bytes were copied ahead, of about so many.
-    fn copied(&self) -> Option<(u64, u64)> {
+    fn copied(&self) -> (u64, u64) {
         // Keys are copied in the order of their hashes, which are spread evenly.
         let pass = (u128::from(self.bytes) << u64::BITS).checked_div(self.at.into());
         let pass = pass.map_or(self.bytes, |it| u64::try_from(it).unwrap_or(u64::MAX));
         let of = pass.saturating_add(self.renewed).saturating_add(self.lag.bytes);
-        (self.bytes > 0).then_some((self.bytes + self.renewed, of))
+        (self.bytes + self.renewed, of)
     }
 
     fn piece_bytes(&mut self, chunk_bytes: usize) -> usize {
@@ -275,17 +286,16 @@ impl Progress {
 }
 
 impl Node {
-    /// On the catalog's leader: takes up every stage that is under way, drops those that are over.
+    /// Takes up every stage that this node is to drive, drops the others.
     pub(crate) fn drive_reshards(&mut self, now: Now, out: &mut Effects<Node>) {
         self.end_copies();
+        self.watch_stages(now);
         self.drive_handovers(now, out);
-        if !self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading()) {
-            self.gateway.reshards.clear();
-            return;
-        }
         let stages = |(it, way): (&Keyspace, &Reshard)| (it.name.clone(), (way.epoch, way.stage));
         let led =
             self.catalog().reshards().filter(|(it, _)| !is_leaderless(it.contract.replication));
+        let own = |name| self.gateway.reshards.get(name).and_then(Progress::attempt);
+        let led = led.filter(|(it, way)| self.drives(now, way, own(&it.name)));
         let underway: BTreeMap<String, (u64, Handover)> = led.map(stages).collect();
         self.gateway.reshards.retain(|name, _| underway.contains_key(name));
         let open = self.config.planted.is(Mutant::HandOverOpen);
@@ -304,7 +314,9 @@ impl Node {
                     continue;
                 }
                 // What was copied ahead is handed over by whoever copied it.
-                (Some(it), Handover::Between { after }) if it.epoch == after => {
+                (Some(it), Handover::Between { after })
+                    if it.epoch == after && it.attempt().is_some() =>
+                {
                     Progress { epoch, step: close.clone(), op: 0, ..it }
                 }
                 (before, Handover::Between { after: 0 } | Handover::Clearing(_)) => {
@@ -342,11 +354,12 @@ impl Node {
             && !self.config.planted.is(Mutant::OutrunCopy)
     }
 
-    /// What is copied ahead from here: the group that gets it, how many bytes it has, and about how many it will have.
+    /// The copies that this node drives: the group that gets one, how many bytes it has, and about how many it will
+    /// have; 0 while that is not known.
     pub(crate) fn copied_ahead(&self) -> impl Iterator<Item = (GroupId, u64, u64)> {
-        self.catalog().reshards().filter(|(_, way)| way.stage == Handover::Ahead).filter_map(
+        self.catalog().reshards().filter(|(_, way)| !way.is_anybodys()).filter_map(
             |(keyspace, way)| {
-                let led = || self.gateway.reshards.get(&keyspace.name)?.copied();
+                let led = || self.gateway.reshards.get(&keyspace.name).map(Progress::copied);
                 let (bytes, of) = led().or_else(|| self.handed_ahead(keyspace, way))?;
                 Some((way.to, bytes, of))
             },
@@ -458,6 +471,7 @@ impl Node {
                 return; // Nothing is concluded from it, and the next leader asks again.
             };
             progress.step = next;
+            progress.answered = now.mono;
         }
         // What was not done is done anew.
         self.reshard_request(now, name, out);

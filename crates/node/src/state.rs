@@ -128,6 +128,8 @@ pub(crate) enum Timer {
     Sizes,
     /// To ask again where keys over quorums change hands.
     Handover,
+    /// Whether those who drive such things still do.
+    Reshard,
     /// Moves of groups that are led here go on.
     Move,
     /// Damaged replicas are reported, or replaced.

@@ -62,6 +62,8 @@ pub(crate) fn report(event: Event) {
             bytes,
             "the witness has no room for more: bring back the replica that is away, or raise `memory` here"
         ),
+        Event::Disk { hangs: true } => error!("the disk hangs: nothing becomes durable here"),
+        Event::Disk { hangs: false } => warn!("the disk syncs again"),
         Event::Clock { ahead_ms } => clock(ahead_ms),
         Event::ClockRate { node, faster_ppm } => clock_rate(node, faster_ppm),
         Event::SumWrong { keyspace } => {

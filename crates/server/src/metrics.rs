@@ -159,6 +159,7 @@ fn replicas(registry: &mut Registry, replicas: &[ReplicaStatus]) {
     gauge("atoll_raft_last_index", "Last index in the log", &|r| r.last);
     gauge("atoll_raft_leader", "Whether this node leads", &|r| u64::from(r.leading));
     gauge("atoll_raft_spooled_bytes", "Entries kept on disk for followers", &|r| r.spooled);
+    gauge("atoll_raft_stalled", "Whether too many disks do not sync", &|r| u64::from(r.stalled));
     gauge("atoll_keys", "Keys in the keyspace", &|r| r.keys);
     gauge(
         "atoll_quarantined",

@@ -193,6 +193,9 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::Unspooled { keyspace, .. } => format!("gives up the spool of {keyspace}"),
         Event::Outrun { keyspace, .. } => format!("gives up sending a snapshot of {keyspace}"),
         Event::WitnessFull { keyspace, .. } => format!("has no room for the log of {keyspace}"),
+        Event::Disk { hangs } => {
+            format!("its disk {}", if *hangs { "hangs" } else { "syncs again" })
+        }
         Event::Clock { ahead_ms: Some(by) } => format!("finds its clock wrong, {by} ms ahead"),
         Event::Clock { ahead_ms: None } => "finds its clock right again".into(),
         Event::ClockRate { node, faster_ppm: Some(ppm) } => {

@@ -97,6 +97,7 @@ impl Run<'_> {
                 return Err(Verdict::Unsafe(format!("node {node} {text}")));
             }
             Told::Leader { .. }
+            | Told::Disk { .. }
             | Told::SlowListener { .. }
             | Told::Outrun { .. }
             | Told::Unspooled { .. }

@@ -427,7 +427,8 @@ fn node_config(profile: Profile, nodes: u64, planted: Planted, prng: &mut Prng) 
         invitation: None,
         zone: String::new(),
         request_timeout,
-        clients: Default::default(),
+        // Pipelines are judged key by key in either case.
+        clients: node::ClientsConfig { is_ordered_by_key: election % 5 < 2, ..Default::default() },
         max_value: 1 << 20,
         election: (ms(election), ms(election + election / apart)),
         heartbeat: ms(election / 6),

@@ -116,6 +116,10 @@ pub(crate) enum Trouble {
     PauseLeader,
     /// The leader's disk takes 200 ms more for each sync, for 10 s
     SlowDisk,
+    /// All disks take 1 s more for each sync, for 10 s
+    SlowDisks,
+    /// No disk syncs for 10 s
+    HungDisks,
     /// The leader's disk (a tmpfs of its own: needs root) is full until the node has ended by it
     FullDisk,
 }
@@ -129,6 +133,8 @@ impl Trouble {
             Trouble::KillLeader => "kill -9, as leader",
             Trouble::PauseLeader => "paused for 10 s, as leader",
             Trouble::SlowDisk => "a disk slowed by 200 ms a sync, as leader",
+            Trouble::SlowDisks => "all disks slowed by 1 s a sync",
+            Trouble::HungDisks => "all disks hang for 10 s",
             Trouble::FullDisk => "a full disk, as leader",
         }
     }

@@ -1,4 +1,4 @@
-//! What goes wrong in a cluster of real processes: one thing at a time, to one node at a time.
+//! What goes wrong in a cluster of real processes: one thing at a time, most of them to one node.
 
 use super::args::Trouble;
 use super::cluster::Cluster;
@@ -21,6 +21,8 @@ const LASTS_LONG: Duration = Duration::from_secs(10);
 const FILLS: Duration = Duration::from_secs(60);
 /// What each sync of a slow disk takes longer, in milliseconds.
 const SLOWER: &str = "200";
+/// The same where all are slow: longer than an election.
+const ALL_SLOWER: &str = "1000";
 /// Long values bring a log to its next segment, which a full disk cannot hold.
 const FILLER: usize = 64 << 10;
 
@@ -45,7 +47,7 @@ fn lasts(trouble: Trouble) -> Duration {
     match trouble {
         Trouble::Kill | Trouble::Pause | Trouble::Partition | Trouble::KillLeader => LASTS,
         Trouble::PauseLeader | Trouble::SlowDisk => LASTS_LONG,
-        Trouble::FullDisk => LASTS_LONG,
+        Trouble::SlowDisks | Trouble::HungDisks | Trouble::FullDisk => LASTS_LONG,
     }
 }
 
@@ -65,7 +67,10 @@ pub(crate) fn run(cluster: &mut Cluster, program: Program<'_>) -> Result<Vec<Don
             Trouble::Kill | Trouble::Pause | Trouble::Partition => prng.index(cluster.len()),
             _ => cluster.leader()?,
         };
-        let what = format!("node {}: {}", node + 1, trouble.name());
+        let what = match trouble {
+            Trouble::SlowDisks | Trouble::HungDisks => trouble.name().into(),
+            _ => format!("node {}: {}", node + 1, trouble.name()),
+        };
         out::line(format_args!("  {what}"));
         let from = now();
         afflict(cluster, trouble, node)?;
@@ -82,6 +87,8 @@ fn afflict(cluster: &mut Cluster, trouble: Trouble, node: usize) -> Result<(), F
         Trouble::Pause | Trouble::PauseLeader => cluster.pause(node, true)?,
         Trouble::Partition => cluster.isolate(node, true),
         Trouble::SlowDisk => cluster.brake(node, Some(SLOWER))?,
+        Trouble::SlowDisks => brake_all(cluster, Some(ALL_SLOWER))?,
+        Trouble::HungDisks => brake_all(cluster, Some(&LASTS_LONG.as_millis().to_string()))?,
         Trouble::FullDisk => {
             cluster.fill(node, true)?;
             end_by_full_disk(cluster, node)?;
@@ -96,11 +103,16 @@ fn afflict(cluster: &mut Cluster, trouble: Trouble, node: usize) -> Result<(), F
             Ok(())
         }
         Trouble::SlowDisk => cluster.brake(node, None),
+        Trouble::SlowDisks | Trouble::HungDisks => brake_all(cluster, None),
         Trouble::FullDisk => {
             cluster.fill(node, false)?;
             cluster.launch(node)
         }
     }
+}
+
+fn brake_all(cluster: &Cluster, millis: Option<&str>) -> Result<(), Failure> {
+    (0..cluster.len()).try_for_each(|node| cluster.brake(node, millis))
 }
 
 /// Writes long values until the node has ended, which must be by SIGABRT, after a line that names file and reason.

@@ -18,7 +18,7 @@ use protocol::Effects;
 use stdx::{Now, WallClock};
 use wire::resp::{Args, Reply};
 
-const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000> | CONTEXT key | \
+const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000> | WITH ORDER key|all | CONTEXT key | \
                      WITH [R=n] [W=n] [CONTEXT=...] command | SESSION ON [ryw] [mr] [mw] [wfr] | SESSION TOKEN | \
                      SESSION FROM token | SESSION OFF | EVIDENCE ON | OFF | LAST | BACKUP BEGIN keyspace | \
                      BACKUP CHUNK seq | BACKUP END | BACKUP LOG keyspace index term tail upto | \
@@ -58,7 +58,8 @@ impl Node {
             return self.quorum_command(now, id, args, at, out);
         }
         if args.is(1, "with") {
-            return self.with_deadline(id, &args).map(|reply| self.conn(id).reply(&reply));
+            let set = if args.is(2, "order") { Node::with_order } else { Node::with_deadline };
+            return set(self, id, &args).map(|reply| self.conn(id).reply(&reply));
         }
         let backs_up = args.is(1, "backup");
         if !backs_up && !args.is(1, "restore") {

@@ -4,25 +4,25 @@ use super::pump::Known;
 use super::route::Route;
 use crate::api::ConnId;
 use crate::message::GroupId;
-use crate::proposal::{Item, Operation};
+use crate::proposal::Item;
 use crate::state::Node;
 use data::{Group, Keys, Run, Spec};
 use stdx::Now;
 use wire::resp::Args;
 
 /// At most this many commands travel as one batch.
-const BATCH_COMMANDS: usize = 1024;
+pub(super) const BATCH_COMMANDS: usize = 1024;
 /// Room is made at once for so many of them: those behind may go to another group.
 const FORESEEN: usize = 32;
 /// A batch takes no further command once it has this many bytes.
-const BATCH_BYTES: usize = 1 << 20;
+pub(super) const BATCH_BYTES: usize = 1 << 20;
 
 /// Commands that travel together.
 pub(super) struct Pipeline {
     /// As the client sent them.
     pub(super) commands: Vec<Args>,
     /// As their group gets them.
-    pub(super) operation: Operation,
+    pub(super) items: Vec<Item>,
     pub(super) write: bool,
     /// Their row, if all have the same.
     pub(super) only: Option<&'static Spec>,
@@ -62,6 +62,7 @@ impl Node {
     ) -> Pipeline {
         // A request of etcd has a revision, and so an entry, of its own.
         let most = if self.is_singled_out(id) || spec.is_etcd() { 1 } else { BATCH_COMMANDS };
+        let most = 1 + self.gateway.conns[&id].unanswered().min(most - 1);
         let room = 1 + self.gateway.conns[&id].queue.len().min(FORESEEN);
         let (mut commands, mut items) = (Vec::with_capacity(room), Vec::with_capacity(room));
         let mut only = Some(spec);
@@ -87,14 +88,19 @@ impl Node {
                 }
             }
             if commands.len() < most && bytes < BATCH_BYTES {
-                next = self.next_for(now, id, group);
+                next = self.next_for(now, id, |_, to| to == group).map(|(_, next)| next);
             }
         }
-        Pipeline { commands, operation: Operation::Batch(items), write, only }
+        Pipeline { commands, items, write, only }
     }
 
-    /// Takes a connection's next command, if it may travel to this group with those before it.
-    fn next_for(&mut self, now: Now, id: ConnId, group: GroupId) -> Option<Known> {
+    /// Takes a connection's next command, with its group, if that `fits` and it may travel with those before it.
+    pub(super) fn next_for(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        fits: impl Fn(&Node, GroupId) -> bool,
+    ) -> Option<(GroupId, Known)> {
         let conn = &self.gateway.conns[&id];
         let next = conn.queue.front()?;
         let spec = data::lookup(next.name())?;
@@ -106,7 +112,8 @@ impl Node {
         if !data || !data::arity_ok(spec, next) || conn.muted != super::Muted::No {
             return None;
         }
-        if self.route_of(&conn.keyspace, spec, next) != Route::One(group)
+        let Route::One(group) = self.route_of(&conn.keyspace, spec, next) else { return None };
+        if !fits(self, group)
             || self.catalog().has_users() && !self.permits(id, spec, next)
             || self.lacks_function(spec.name, next)
         {
@@ -115,7 +122,7 @@ impl Node {
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
         let next = conn.queue.pop_front().expect("looked at it");
         self.tell_monitors(now, id, spec, &next);
-        Some((spec, next))
+        Some((group, (spec, next)))
     }
 
     /// Whether a command that has joined a batch speaks for all that are [`like`] it.

@@ -1,15 +1,14 @@
-//! From outcomes to replies: parts are gathered, merged and encoded; what came too late is said so.
+//! From outcomes to replies: parts are gathered, merged and encoded.
 
 use super::spread::changed;
 use super::tracking::Tracking;
 use super::{Busy, Conn, Muted, Part, What};
 use crate::api::{ConnId, Output};
-use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Outcome};
-use crate::state::{Node, Timer};
+use crate::state::Node;
 use data::Run;
 use protocol::Effects;
-use stdx::{Mutant, Now};
+use stdx::Now;
 use wire::resp::{Args, Reply};
 
 /// The machine is asked to report once a client has been given this many bytes...
@@ -50,6 +49,21 @@ impl Conn {
         }
     }
 
+    fn reply_to_batch(&mut self, mut busy: Busy) {
+        let replies = &busy.parts[0].replies;
+        let done = replies.len().min(busy.commands.len());
+        // Room for all of them at once; a line's marks and length take a little more.
+        self.out.reserve(replies.iter().map(|it| it.weight() + 8).sum());
+        let all = replies[..done].iter().enumerate();
+        all.for_each(|(place, reply)| self.reply_with_evidence(place, reply));
+        // The batch ended early because its replies are long, or its time short: the rest goes on its own.
+        let rest = busy.commands.split_off(done);
+        if !rest.is_empty() {
+            assert!(done > 0, "a batch that did nothing would go round for ever");
+            self.requeue(rest, None); // What was done shows that the deadline was kept.
+        }
+    }
+
     /// Hands over what is encoded. Early: an answer speaks of what a majority holds durably, of a confirmed
     /// read, or of something that was not done.
     pub(crate) fn flush(&mut self, conn: ConnId, out: &mut Effects<Node>) {
@@ -67,13 +81,6 @@ impl Conn {
     }
 }
 
-/// Whether a command only shows what the catalog holds.
-fn shows(args: &Args) -> bool {
-    let of = |name: &str| data::lookup(args.name()).is_some_and(|spec| spec.name == name);
-    let keyspaces = args.is(1, "list") || args.is(1, "show") || args.is(1, "explain");
-    of("node") && args.is(1, "list") || of("keyspace") && keyspaces
-}
-
 impl Node {
     /// One part of what a connection waits for is answered.
     pub(crate) fn part_done(
@@ -88,6 +95,15 @@ impl Node {
         let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
         let Some(busy) = &mut conn.busy else { return };
         busy.parts[part].op = None;
+        if let What::Dealt = busy.what {
+            let replies = self.played(id, part, outcome);
+            let busy = self.conn(id).busy.as_mut().expect("just seen");
+            busy.parts[part].replies = replies;
+            if busy.is_answered() {
+                self.complete(now, id, out);
+            }
+            return;
+        }
         match outcome {
             // Not an answer to what was asked: only the deadline can say more.
             Outcome::Done(replies) if !busy.fits(replies.len()) => return,
@@ -151,26 +167,14 @@ impl Node {
     }
 
     /// Everything a connection waited for has come.
-    fn complete(&mut self, now: Now, id: ConnId, out: &mut Effects<Node>) {
+    pub(super) fn complete(&mut self, now: Now, id: ConnId, out: &mut Effects<Node>) {
         let mut busy = self.release(id).expect("completed what was under way");
         self.time(now, id, &busy);
         self.gateway.stats.completed(&busy, now.mono.since(busy.since));
         let conn = self.gateway.conns.get_mut(&id).expect("just seen");
         match busy.what.clone() {
-            What::Batch(_) => {
-                let replies = &busy.parts[0].replies;
-                let done = replies.len().min(busy.commands.len());
-                // Room for all of them at once; a line's marks and length take a little more.
-                conn.out.reserve(replies.iter().map(|it| it.weight() + 8).sum());
-                let all = replies[..done].iter().enumerate();
-                all.for_each(|(place, reply)| conn.reply_with_evidence(place, reply));
-                // The batch ended early because its replies are long: the rest goes on its own.
-                let rest = busy.commands.split_off(done);
-                if !rest.is_empty() {
-                    assert!(done > 0, "a batch that did nothing would go round for ever");
-                    conn.requeue(rest, None); // What was done shows that the deadline was kept.
-                }
-            }
+            What::Batch(_) => conn.reply_to_batch(busy),
+            What::Dealt => conn.collect(busy),
             What::Relay { .. } => {
                 conn.reply_with_evidence(0, busy.parts[0].replies.first().unwrap_or(&Reply::Null));
             }
@@ -257,145 +261,6 @@ impl Node {
         self.gateway.deadlines.remove(&(busy.deadline, id));
         self.gateway.waiting.remove(&id);
         Some(busy)
-    }
-
-    /// The node wants to be woken no later than the earliest deadline of all requests. Nearly every request is answered
-    /// long before its own, so the timer is not moved on with each: ringing early costs one look.
-    pub(crate) fn arm_deadlines(&mut self) {
-        if let Some((next, _)) = self.gateway.deadlines.first() {
-            self.timers.no_later(Timer::Request, *next);
-        }
-    }
-
-    /// Requests whose deadline has passed are answered with what is known about them.
-    pub(crate) fn deadlines(&mut self, now: Now) {
-        while let Some((at, id)) = self.gateway.deadlines.first().copied() {
-            if at > now.mono {
-                break;
-            }
-            self.expire(now, id);
-        }
-        self.arm_deadlines();
-    }
-
-    fn expire(&mut self, now: Now, id: ConnId) {
-        let busy = self.release(id).expect("deadlines belong to something under way");
-        self.time(now, id, &busy);
-        let mut sent =
-            matches!(busy.what, What::Decide { .. } | What::Gone { .. } | What::Known { .. });
-        let mut group = busy.parts.first().map_or(0, |part| part.group);
-        for part in &busy.parts {
-            let Some(op) = part.op.and_then(|number| self.forget(number)) else {
-                sent = true; // Answered: if it was a write, it was done.
-                continue;
-            };
-            sent |= op.sent;
-            group = op.group;
-        }
-        if self.config.planted.is(Mutant::ExpireSilently) {
-            return;
-        }
-        if matches!(busy.what, What::Refresh) && busy.commands.iter().all(shows) {
-            // Nobody can say what is new. Who looks for the cause needs what this node knows, now more than ever.
-            let conn = self.conn(id);
-            conn.fresh = true;
-            conn.requeue(busy.commands, None);
-            self.gateway.ready.push_back(id);
-            return;
-        }
-        let between = self.catalog().reshards().next().map(|(keyspace, _)| &keyspace.name);
-        let reason = match (&busy.what, between) {
-            (What::Epoch { .. }, Some(name)) => {
-                format!("keys of keyspace {name} are still on their way to another partition")
-            }
-            // A declaration asks others for keys that it would hide: one of them keeps it waiting.
-            (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
-            (What::Gone { name, .. }, _) => {
-                format!("keyspace {name} is gone once a majority of each partition has closed it")
-            }
-            _ => self.no_quorum(now, group),
-        };
-        let atomic = matches!(busy.what, What::Exec { .. });
-        let lenient = self.config.planted.is(Mutant::NoQuorumOnTimeout);
-        let writes = |args: &Args| {
-            let spec = data::lookup(args.name());
-            spec.is_none_or(|spec| !matches!(spec.run, Run::Read(_)))
-        };
-        let any_write = !matches!(
-            busy.what,
-            What::Watch
-                | What::Refresh
-                | What::Epoch { .. }
-                | What::Level(_)
-                | What::Relay { write: false }
-        );
-        let mut counted = (0, 0);
-        let conn = self.gateway.conns.get_mut(&id).expect("just released");
-        for args in &busy.commands {
-            // A read may always say no quorum; a write only if nothing of it can still happen.
-            if any_write && sent && !lenient && (atomic || writes(args)) {
-                counted.1 += 1;
-                let text = format!("UNKNOWN outcome: no answer in time; {reason}");
-                conn.failed(args, &Reply::err(text));
-            } else {
-                counted.0 += 1;
-                conn.failed(args, &Reply::err(format!("CLUSTERDOWN {reason}")));
-            }
-        }
-        self.gateway.counters.no_quorum += counted.0;
-        self.gateway.counters.unknown += counted.1;
-        self.gateway.ready.push_back(id);
-    }
-
-    /// A partition that has no quorum, as far as this node hears.
-    fn silent(&self, now: Now) -> Option<GroupId> {
-        let lacks = |id: &GroupId| {
-            let quorum = self.groups.get(id).map(|group| group.quorum(now));
-            quorum.is_some_and(|(heard, _, needs)| heard < needs)
-        };
-        self.catalog().partitions().map(|(_, partition)| partition.group).find(lacks)
-    }
-
-    /// Which keyspace lacks which quorum.
-    fn no_quorum(&self, now: Now, group: GroupId) -> String {
-        let name = if group == crate::catalog::CATALOG_GROUP {
-            "catalog"
-        } else {
-            self.catalog().partition(group).map_or("?", |partition| &partition.name)
-        };
-        if self.quorums.holds(group) {
-            return format!("no quorum: too few replicas of keyspace {name} have answered");
-        }
-        let lost = self.catalog().partition(group).filter(|partition| partition.is_lost());
-        if let Some(nodes) = lost.and_then(super::show::damaged) {
-            return format!("no quorum: keyspace {name} is damaged beyond repair (nodes: {nodes})");
-        }
-        if self.is_stalled(now, group) {
-            return format!("no quorum: too many disks of keyspace {name} do not sync");
-        }
-        let seen = self.groups.get(&group).map(|group| (group.leader_node(), group.quorum(now)));
-        match seen {
-            Some((_, (heard, of, needs))) if heard < needs => {
-                format!("no quorum: keyspace {name} has {heard} of {of}, needs {needs}")
-            }
-            Some((None, (heard, of, needs))) => format!(
-                "no quorum: keyspace {name} has no leader yet ({heard} of {of} heard, needs {needs})"
-            ),
-            Some((Some(leader), _)) => format!(
-                "no quorum: keyspace {name} is led by node {leader}, which does not confirm what this node asks"
-            ),
-            None => match self.damaged.get(&group) {
-                Some(lost) => {
-                    format!("no quorum: keyspace {name} is damaged here at {}", lost.place)
-                }
-                None => match self.catalog().partition(group).and_then(super::show::damaged) {
-                    Some(nodes) => {
-                        format!("no quorum: keyspace {name} is damaged (nodes: {nodes})")
-                    }
-                    None => format!("no quorum: keyspace {name} has no member that answers"),
-                },
-            },
-        }
     }
 }
 

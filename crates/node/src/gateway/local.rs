@@ -214,6 +214,7 @@ impl Node {
 
     fn reset(&mut self, id: ConnId) -> Reply {
         let authenticated = self.lets_anybody_in();
+        let is_ordered_by_key = self.config.clients.is_ordered_by_key;
         self.gateway.unlisten(id);
         self.gateway.untrack(id);
         let conn = self.conn(id);
@@ -228,6 +229,7 @@ impl Node {
         conn.muted = Muted::No;
         conn.read_here = false;
         conn.timeout = None;
+        conn.is_ordered_by_key = is_ordered_by_key;
         conn.authenticated = authenticated;
         conn.user = crate::user::DEFAULT.into();
         Reply::simple("RESET")

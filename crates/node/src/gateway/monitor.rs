@@ -42,10 +42,14 @@ impl Conn {
 impl Node {
     /// Tells who watches of a command that is about to run, or to be queued.
     pub(super) fn tell_monitors(&mut self, now: Now, id: ConnId, spec: &Spec, args: &Args) {
-        // A command that is taken anew, with the deadline it had, was shown before.
-        if self.gateway.monitors.is_empty() || self.gateway.conns[&id].limit.is_some() {
+        if self.gateway.monitors.is_empty() {
             return;
         }
+        let conn = self.conn(id);
+        if conn.front() <= conn.shown {
+            return; // It is taken anew.
+        }
+        conn.shown = conn.front();
         let sub = data::subcommand(spec, args.try_get(1).unwrap_or_default());
         if sub.map_or(spec.has("admin"), |sub| sub.flags.contains("admin")) {
             return;

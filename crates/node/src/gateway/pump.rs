@@ -45,6 +45,12 @@ impl Node {
             tracking: None,
             listens: Default::default(),
             queue: Default::default(),
+            received: 0,
+            shown: 0,
+            is_ordered_by_key: self.config.clients.is_ordered_by_key,
+            ahead: Default::default(),
+            ahead_bytes: 0,
+            was_stale: false,
             busy: None,
             fresh: false,
             muted: Default::default(),
@@ -80,6 +86,7 @@ impl Node {
     /// A client sent commands.
     pub(crate) fn commands(&mut self, id: ConnId, commands: Vec<Args>) {
         let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
+        conn.received += commands.len() as u64;
         if conn.queue.is_empty() {
             conn.queue = commands.into();
         } else {
@@ -107,6 +114,7 @@ impl Node {
     fn pump(&mut self, now: Now, id: ConnId, out: &mut Effects<Node>) {
         loop {
             let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
+            while conn.busy.is_none() && conn.catches_up() {}
             if conn.busy.is_some() || conn.closing || conn.behind() {
                 break;
             }
@@ -235,8 +243,13 @@ impl Node {
                 self.block(now, id, group, args, out)
             }
             Route::One(group) => {
-                let Pipeline { commands, operation, write, only } =
-                    self.gather(now, (id, group), (spec, args));
+                let batch = self.gather(now, (id, group), (spec, args));
+                let Some(Pipeline { commands, items, write, only }) =
+                    self.deal(now, (id, group), batch, out)
+                else {
+                    return Ok(());
+                };
+                let operation = Operation::Batch(items);
                 self.track(id, commands.iter().flat_map(|args| keys_in(group, args)));
                 self.wait(now, id, What::Batch(only), commands);
                 self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
@@ -343,6 +356,18 @@ impl Node {
         parts: Vec<(GroupId, Vec<usize>, Operation)>,
         out: &mut Effects<Node>,
     ) {
+        self.send_each(now, id, |_| write, parts, out);
+    }
+
+    /// The same, where only some of them write.
+    pub(super) fn send_each(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        writes: impl Fn(usize) -> bool,
+        parts: Vec<(GroupId, Vec<usize>, Operation)>,
+        out: &mut Effects<Node>,
+    ) {
         let busy = self.gateway.conns.get_mut(&id).and_then(|conn| conn.busy.as_mut());
         let busy = busy.expect("it waits already");
         // All parts exist before the first is sent, since an answer may come at once. Until it has a number,
@@ -359,7 +384,7 @@ impl Node {
         for (i, (group, _, operation)) in parts.into_iter().enumerate() {
             let owner = Owner::Conn(id, i);
             let operation = self.with_index(id, group, self.with_caller(id, group, operation));
-            let number = self.request(now, group, (owner, write, operation), out);
+            let number = self.request(now, group, (owner, writes(i), operation), out);
             let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
             match conn.busy.as_mut().and_then(|busy| busy.parts.get_mut(i)) {
                 Some(part) if part.op == Some(0) => part.op = Some(number),

@@ -250,6 +250,7 @@ impl Node {
         let asked = matches!(
             busy.what,
             What::Batch(_)
+                | What::Dealt
                 | What::Exec { .. }
                 | What::Relay { .. }
                 | What::Spread(..)
@@ -261,7 +262,7 @@ impl Node {
         let took = (now.mono + whole).since(busy.deadline);
         let slow = &self.gateway.slow;
         if asked && (slow.logs(took) || slow.samples(took)) {
-            self.note_slow(now, id, took, &busy.commands);
+            self.note_slow(now, id, took, busy.ended().map(|(args, _)| args));
         }
     }
 
@@ -270,11 +271,17 @@ impl Node {
         let waits = |conn: &super::Conn| conn.busy.is_some() || conn.multi.is_some();
         let here = data::lookup(args.name()).is_some_and(|spec| spec.is_gateway());
         if here && !self.gateway.conns.get(&id).is_none_or(waits) {
-            self.note_slow(now, id, Duration::ZERO, core::slice::from_ref(args));
+            self.note_slow(now, id, Duration::ZERO, [args]);
         }
     }
 
-    fn note_slow(&mut self, now: Now, id: ConnId, took: Duration, commands: &[Args]) {
+    fn note_slow<'a>(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        took: Duration,
+        commands: impl IntoIterator<Item = &'a Args>,
+    ) {
         let super::Gateway { slow, conns, .. } = &mut self.gateway;
         let at = now.wall.millis() / 1000;
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);

@@ -139,7 +139,10 @@ impl Stats {
         let mut replies: &[Reply] = &[];
         if let What::Batch(_) | What::Relay { .. } = busy.what {
             replies = busy.parts.first().map_or(&[], |part| &part.replies);
-        } else if !matches!(busy.what, What::Exec { .. } | What::Spread(..) | What::Watch) {
+        } else if !matches!(
+            busy.what,
+            What::Dealt | What::Exec { .. } | What::Spread(..) | What::Watch
+        ) {
             return; // It goes on.
         }
         // Most pipelines ask the same again and again, and hear no error.
@@ -149,11 +152,8 @@ impl Stats {
         {
             return self.calls(spec.name).add(took, replies.len() as u64);
         }
-        for (at, args) in busy.commands.iter().enumerate() {
-            let reply = replies.get(at);
-            if let Some(spec) = data::lookup(args.name())
-                && (reply.is_some() || replies.is_empty())
-            {
+        for (args, reply) in busy.ended() {
+            if let Some(spec) = data::lookup(args.name()) {
                 self.answered(spec, args, took, reply);
             }
         }

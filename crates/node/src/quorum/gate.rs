@@ -9,7 +9,7 @@
 
 use super::slices::STEPS;
 use crate::catalog::Handover;
-use crate::gateway::{Op, Owner};
+use crate::gateway::{Op, Owner, What};
 use crate::message::GroupId;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
@@ -51,14 +51,17 @@ impl Node {
         self.quorums.gates.entry(op.group).or_default().waiting.entry(number).or_insert(until);
     }
 
-    /// Until when at most a request stands in line, if it does. Not a part of several: should its keys change hands
+    /// Until when at most a request stands in line, if it does. Not part of a command: should its keys change hands
     /// meanwhile, it could not be routed anew.
     fn waits_until(&self, now: Now, op: &Op) -> Option<Instant> {
         let has_line =
             || self.quorums.gates.contains_key(&op.group) || self.width(op.group).is_some();
         let Owner::Conn(id, _) = op.owner else { return None };
         let conn = (op.write && has_line()).then(|| self.gateway.conns.get(&id))??;
-        let busy = conn.busy.as_ref().filter(|busy| busy.parts.len() == 1)?;
+        let busy = conn
+            .busy
+            .as_ref()
+            .filter(|busy| busy.parts.len() == 1 || matches!(busy.what, What::Dealt))?;
         Some(now.mono + busy.deadline.since(now.mono) / PATIENCE)
     }
 

@@ -17,7 +17,7 @@
 //! **Nobody goes back.** A node answers only when a restart would find the catalog that it answers by.
 //!
 //! **Crashes.** An old owner gives by the places of its records and a new one takes any piece twice, so the copy goes
-//! on where it was. Another leader of the catalog begins anew, under an epoch of its own; so does one that waits too
+//! on where it was. Another driver (`reshard`) begins anew, under an epoch of its own; so does one that waits too
 //! long between, and meanwhile the keys are served where they were.
 
 use super::is_leaderless;
@@ -28,6 +28,7 @@ use crate::gateway::Owner;
 use crate::message::{Content, GroupId};
 use crate::progress::ITSELF;
 use crate::proposal::{Operation, Outcome};
+use crate::reshard::Attempt;
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
@@ -40,7 +41,7 @@ const SOON: Duration = Duration::from_millis(5);
 /// A question is taken for stuck after so many times as long as clients are made to wait at most.
 const STUCK: u32 = 5;
 
-/// How far the catalog's leader is with a keyspace.
+/// How far its driver is with a keyspace.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Handing {
     /// The epoch of the stage, and when it was taken up.
@@ -51,6 +52,8 @@ pub(super) struct Handing {
     open: BTreeMap<NodeId, Open>,
     /// When the last of them was opened.
     asked: Instant,
+    /// When any was last answered, or the stage begun.
+    answered: Instant,
     /// How many attempts have taken too long between.
     failures: u32,
     /// The request by which the catalog is told to go on; nothing else is done meanwhile.
@@ -104,12 +107,20 @@ impl Node {
         self.catalog().reshards().filter(|(it, _)| is_leaderless(it.contract.replication))
     }
 
-    /// On the catalog's leader: goes on with all of them. Anywhere: saves a catalog that must not be forgotten.
+    /// Goes on with those that this node drives; saves a catalog that must not be forgotten.
     pub(crate) fn drive_handovers(&mut self, now: Now, out: &mut Effects<Node>) {
         let saved = self.save_cuts(out);
-        let leads = self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading());
-        let underway: Vec<String> =
-            self.handovers().filter(|_| leads).map(|(it, _)| it.name.clone()).collect();
+        let own = |name| {
+            self.quorums
+                .handing
+                .get(name)
+                .map(|it| Attempt { epoch: it.epoch, answered: it.answered })
+        };
+        let underway: Vec<String> = self
+            .handovers()
+            .filter(|(it, way)| self.drives(now, way, own(&it.name)))
+            .map(|(it, _)| it.name.clone())
+            .collect();
         self.quorums.handing.retain(|name, _| underway.contains(name));
         underway.iter().for_each(|name| self.hand_on(now, name, out));
         let open = self.quorums.handing.values().flat_map(|it| it.open.values());
@@ -220,6 +231,7 @@ impl Node {
             Step::Forget(_) => true,
         });
         (it.epoch, it.begun, it.steps) = (way.epoch, now.mono, steps.into());
+        it.answered = now.mono;
         it.open.clear();
     }
 
@@ -291,6 +303,7 @@ impl Node {
         let Some((name, mut it)) = self.quorums.handing.extract_if(.., asked).next() else {
             return; // Answered before, or of a stage that is over.
         };
+        it.answered = now.mono;
         match (it.open.remove(&from).expect("just seen").question, given) {
             (Question::Forget(_), Some(given)) if !given.last => {
                 self.open_question(now, &mut it, vec![from], &Question::Forget(given.next));
@@ -352,9 +365,11 @@ impl Node {
     pub(crate) fn handed_ahead(&self, keyspace: &Keyspace, way: &Reshard) -> Option<(u64, u64)> {
         let (it, from) =
             (self.quorums.handing.get(&keyspace.name)?, self.catalog().partition(way.from)?);
-        let all = self.bytes_of(from).or_else(|| self.bytes_told(from))? * givers(keyspace) as u64;
+        let all = self.bytes_of(from).or_else(|| self.bytes_told(from)).unwrap_or(0)
+            * givers(keyspace) as u64;
         // Keys go in the order in which they were written: it is a guess that the rest is like those before.
-        let of = (u128::from(it.copied) * u128::from(all)).checked_div(it.passed.into())?;
+        let of =
+            (u128::from(it.copied) * u128::from(all)).checked_div(it.passed.into()).unwrap_or(0);
         Some((it.copied, u64::try_from(of).ok()?.max(it.copied)))
     }
 }

@@ -20,7 +20,7 @@
 //! | `leave` | replicas of keyspaces that were dropped |
 //! | `memory` | what they keep counts towards the ceiling |
 //! | `offer` | what becomes of a command, whatever its arguments |
-//! | `numbers` | R and W for all requests of a connection |
+//! | `with`, `numbers` | R and W for one request; for all requests of a connection |
 //! | `register` | linearizable registers: GET, SET, DEL, and why nothing else |
 //! | `session` | ATOLL SESSION: the four session guarantees, with a token |
 //! | `show` | KEYSPACE SHOW |
@@ -60,10 +60,12 @@ mod survey;
 mod unlisted;
 mod walk;
 mod waves;
+mod with;
 
 pub(crate) use contract::built;
 pub(crate) use numbers::Numbers;
 pub(crate) use plan::addressed;
+pub(crate) use run::Fate;
 pub(crate) use session::Sessions;
 pub use slices::{Given, Piece, Question};
 
@@ -117,7 +119,7 @@ pub(crate) struct Member {
 pub(crate) struct Quorums {
     pub(crate) members: BTreeMap<GroupId, Box<Member>>,
     pub(crate) unlisted: Unlisted,
-    /// On the catalog's leader, by keyspace.
+    /// What this node drives, by keyspace.
     handing: BTreeMap<String, handover::Handing>,
     /// What the catalog said last of where keys have gone, and since which index.
     cuts: Option<(Vec<u64>, u64)>,

@@ -4,14 +4,13 @@
 //! short ones while many keys are under way, and ends early rather than late: the gateway sends the rest anew.
 
 use super::offer::{sorry, too_few, wrong_clock};
-use super::plan::{Plan, Task, context, inner, is_lww};
+use super::plan::{Plan, Task, context, is_lww};
 use super::served::{Core, Said, Word};
 use super::waves::{Stretch, Wave};
 use super::{Quorums, register, walk};
-use crate::api::ConnId;
 use crate::contract::{Contract, Replication};
 use crate::evidence::Rest;
-use crate::gateway::{Owner, Route, What, partly_done};
+use crate::gateway::{Owner, What, partly_done};
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
@@ -19,17 +18,16 @@ use crate::tables::out_of_memory;
 use abd::Tag;
 use alloc::collections::VecDeque;
 use clock::{Dot, Dots};
-use data::Run;
 use leaderless::{Failure, Known, Output};
 use protocol::{Effects, Input};
-use stdx::{Bytes, Duration, NodeSet, Now};
-use wire::resp::{Args, Reply};
+use stdx::{Bytes, Duration, Instant, NodeSet, Now};
+use wire::resp::Reply;
 
 /// About so many keys are under way at a node. More would only wait for each other, until replicas pass for silent.
 const WINDOW: usize = 8192;
-/// A stretch has room for so many whatever is under way: that may be for a partition without a quorum.
+/// A stretch has room for so many however many batches run.
 const LEAST: usize = 16;
-/// Stretches begin within this part of a batch's time: less than a core leaves of it when it gives up.
+/// Stretches begin within this part of the time that a batch has left at first: each has most of it.
 const EARLY: u32 = 8;
 
 /// Which key of which command of a batch's present wave the core was asked for.
@@ -54,6 +52,7 @@ pub(super) struct Running {
     owed: usize,
     /// Replicas were waited for in vain.
     has_failed: bool,
+    begun: Instant,
 }
 
 impl Part {
@@ -148,6 +147,33 @@ impl Command {
     }
 }
 
+/// What is known of a command whose time is over.
+pub(crate) enum Fate {
+    Answered(Reply),
+    Open { sent: bool },
+}
+
+impl Quorums {
+    /// Keys for the next stretch: some of what is free, or a fair share. Who fills the window may lack a quorum.
+    fn room(&self) -> usize {
+        let free = WINDOW.saturating_sub(self.asked.len());
+        LEAST.max(free / 8).max(WINDOW / 2 / self.running.len()).min(WINDOW / 8)
+    }
+
+    /// Of the command at a place in a batch, if that runs.
+    pub(crate) fn fate(&self, number: u64, place: usize) -> Option<Fate> {
+        let Running { replies, commands, .. } = self.running.get(&number)?;
+        let sent = commands.binary_search_by_key(&place, |it| it.place).is_ok();
+        Some(replies.get(place).cloned().flatten().map_or(Fate::Open { sent }, Fate::Answered))
+    }
+}
+
+impl Operation {
+    fn items(&self) -> &[Item] {
+        if let Operation::Batch(items) | Operation::BatchFull(items) = self { items } else { &[] }
+    }
+}
+
 /// What a keyspace over quorums has no means for.
 fn not_offered(what: &str, name: &str) -> Reply {
     Reply::err(format!(
@@ -156,67 +182,6 @@ fn not_offered(what: &str, name: &str) -> Reply {
 }
 
 impl Node {
-    /// ATOLL CONTEXT key, and ATOLL WITH R=1 ... before a command: the command begins at `at`.
-    pub(crate) fn quorum_command(
-        &mut self,
-        now: Now,
-        id: ConnId,
-        args: Args,
-        at: usize,
-        out: &mut Effects<Node>,
-    ) -> Result<(), Reply> {
-        let command = inner(&args, at);
-        if command.is_empty() && args.is(1, "with") {
-            return self.set_numbers(id, &args);
-        }
-        let words = (!command.is_empty()).then(|| data::lookup(command.name())).flatten();
-        let spec = words.ok_or_else(|| Reply::err("ERR expected a command after the options"))?;
-        if !data::arity_ok(spec, &command) {
-            return Err(data::misused(spec, &command));
-        }
-        self.permit(now, id, spec, &command)?;
-        match self.route_of(&self.gateway.conns[&id].keyspace, spec, &command) {
-            Route::One(group) if self.quorums.holds(group) => {
-                let write = matches!(spec.run, Run::Write(_));
-                let operation = Operation::Batch(vec![Item::Command(args.clone())]);
-                self.wait(now, id, What::Relay { write }, vec![args]);
-                self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
-                Ok(())
-            }
-            // Each part of it with the same words before it.
-            Route::Many(groups, merge) if groups.iter().all(|(it, _)| self.quorums.holds(*it)) => {
-                let write = matches!(spec.run, Run::Write(_));
-                let share = |(group, keys): (GroupId, Vec<usize>)| {
-                    let own = keys.iter().map(|at| command.get(*at));
-                    let words = match keys.is_empty() {
-                        true => args.clone(), // It is about all keys.
-                        false => args.iter().take(at + 1).chain(own).collect(),
-                    };
-                    let operation = Operation::Batch(vec![Item::Command(words)]);
-                    (group, keys, operation)
-                };
-                let parts = groups.into_iter().map(share).collect();
-                self.wait(now, id, What::Spread(merge, None), vec![command]);
-                self.conn(id).busy.as_mut().expect("it waits").said = Some(Box::new(args));
-                self.send_parts(now, id, write, parts, out);
-                Ok(())
-            }
-            Route::Soon => {
-                self.wait_for_catalog(now, id, vec![args]);
-                Ok(())
-            }
-            Route::Refused(error) => Err(error),
-            _ if !core::mem::take(&mut self.conn(id).fresh) => {
-                self.refresh(now, id, args, out); // This node's catalog may be behind.
-                Ok(())
-            }
-            _ => Err(Reply::err(
-                "ERR R=, W= and contexts are for keys of one keyspace with REPLICATION quorum; others have one \
-                 order of writes",
-            )),
-        }
-    }
-
     /// Begins a request of the gateway, unless that has given it up.
     pub(super) fn run_batch(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         assert!(!self.quorums.running.contains_key(&number), "a batch is begun twice");
@@ -225,9 +190,7 @@ impl Node {
         if let Some(epoch) = self.outdated(group, op.epoch) {
             return self.resolve(now, number, Outcome::Stale(epoch), out);
         }
-        let member = self.quorums.members.get_mut(&group).expect("it is held here");
-        member.heat.note(now, &op.operation, op.write);
-        member.load.note(now, &op.operation, op.write);
+        let member = &self.quorums.members[&group];
         let refuse = |what| vec![Some(not_offered(what, &member.info.keyspace.name))];
         let replies = match &op.operation {
             Operation::Batch(items) | Operation::BatchFull(items) => {
@@ -237,7 +200,9 @@ impl Node {
             _ => refuse("this is"),
         };
         self.mark(now, number, None);
-        self.quorums.running.insert(number, Running { group, replies, ..Running::default() });
+        self.quorums
+            .running
+            .insert(number, Running { group, replies, begun: now.mono, ..Running::default() });
         self.go_on_running(now, number, out);
         self.settle_quorums(now, out);
     }
@@ -267,16 +232,6 @@ impl Node {
         }
     }
 
-    /// The items of a batch that were in no stretch yet.
-    fn rest_of(&self, number: u64) -> &[Item] {
-        match &self.gateway.ops[&number].operation {
-            Operation::Batch(items) | Operation::BatchFull(items) => {
-                &items[self.quorums.running[&number].replies.len()..]
-            }
-            _ => &[],
-        }
-    }
-
     /// Between two stretches. Without a quorum it does not end early: each stretch would take a request's whole time.
     fn is_over(&self, now: Now, number: u64) -> bool {
         let (op, running) = (&self.gateway.ops[&number], &self.quorums.running[&number]);
@@ -284,26 +239,31 @@ impl Node {
             let Owner::Conn(id, _) = op.owner else { return false };
             let busy = self.gateway.conns.get(&id).and_then(|conn| conn.busy.as_ref());
             busy.is_some_and(|it| {
-                matches!(it.what, What::Batch(_))
-                    && now.mono > it.since + it.deadline.since(it.since) / EARLY
+                matches!(it.what, What::Batch(_) | What::Dealt)
+                    && now.mono > running.begun + it.deadline.since(running.begun) / EARLY
             })
         };
-        self.rest_of(number).is_empty()
+        running.replies.len() >= op.operation.items().len()
             || !running.replies.is_empty() && !running.has_failed && is_late()
     }
 
     fn take_stretch(&mut self, now: Now, number: u64) {
         let Running { group, ref replies, .. } = self.quorums.running[&number];
         let (first, mut replies) = (replies.len(), Vec::new());
-        let room = LEAST.max(WINDOW.saturating_sub(self.quorums.asked.len()) / 8);
+        let room = self.quorums.room();
         let mut stretch = Stretch::new(room, self.is_ordered(number, group));
-        for plan in self.rest_of(number).iter().map(self.planner(now, number, group)) {
+        let op = &self.gateway.ops[&number];
+        let rest = &op.operation.items()[first..];
+        for plan in rest.iter().map(self.planner(now, number, group)) {
             match plan.map(|plan| stretch.takes(first + replies.len(), plan)) {
                 Ok(false) => break,
                 taken => replies.push(taken.err()),
             }
         }
         assert!(!replies.is_empty(), "a stretch of nothing");
+        let member = self.quorums.members.get_mut(&group).expect("it is held here");
+        member.heat.note_items(now, &rest[..replies.len()], op.write);
+        member.load.note_items(now, &rest[..replies.len()], op.write);
         let running = self.running(number);
         running.replies.append(&mut replies);
         running.waves = stretch.waves;

@@ -5,12 +5,12 @@ use super::placement::{cluster, holders, load, rests};
 use super::*;
 use stdx::Mutant;
 
-const STRICT: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
+pub(super) const STRICT: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
 const SLOPPY: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=1 W=1 SLOPPY";
-const ABD: &str = "CONSISTENCY linearizable REPLICATION abd N=3";
+pub(super) const ABD: &str = "CONSISTENCY linearizable REPLICATION abd N=3";
 
 /// Five nodes, and 100 keys of 500 bytes in `q`, on nodes 2, 3 and 4. What is split off goes to 3, 4 and 5.
-fn filled(contract: &str, with: impl Fn(Config) -> Config + 'static) -> Cluster {
+pub(super) fn filled(contract: &str, with: impl Fn(Config) -> Config + 'static) -> Cluster {
     let mut cluster = cluster(&[""; 5], move |it| with(Config { rebalance: false, ..it }));
     cluster.does(&format!("KEYSPACE CREATE q {contract}"));
     cluster.fill("q", 100);
@@ -43,11 +43,11 @@ impl Cluster {
         versions.chain(registers.map(|it| it.1.registers().count())).sum()
     }
 
-    fn found(&mut self) -> usize {
+    pub(super) fn found(&mut self) -> usize {
         (0..100).filter(|key| self.says(&format!("GET q:{key:03}")).starts_with("$500")).count()
     }
 
-    fn isolate(&mut self, node: u64) {
+    pub(super) fn isolate(&mut self, node: u64) {
         let (alone, others) = (1..=5).map(NodeId).partition(|it| it.0 == node);
         self.sides = vec![alone, others];
     }

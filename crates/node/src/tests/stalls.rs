@@ -15,7 +15,7 @@ const OLD: &str = "$1\r\n1\r\n";
 const AT_ONCE: u64 = 5;
 
 /// With `k:old` on all disks.
-fn declared(contract: &str, config: fn(u64) -> Config) -> Cluster {
+pub(super) fn declared(contract: &str, config: fn(u64) -> Config) -> Cluster {
     let mut cluster = Cluster::new(3, config);
     cluster.pass(3_000);
     assert_eq!(cluster.timed(0, &format!("KEYSPACE CREATE k {contract}")).0, "+OK\r\n");
@@ -54,6 +54,10 @@ impl Cluster {
             self.nodes[n].as_mut().unwrap().0.request(request).unwrap();
             self.pass(10);
         }
+    }
+
+    fn shows_stall(&self, n: usize) -> bool {
+        self.core(n).groups[&GROUP].status(self.time()).stalled
     }
 
     fn reads_at_once(&mut self, n: usize) -> bool {
@@ -167,11 +171,18 @@ fn while_all_disks_hang_reads_go_on_and_writes_are_known_not_to_be_done() {
     for n in 0..3 {
         let refused = "-CLUSTERDOWN no quorum: too many disks of keyspace k do not sync\r\n";
         assert_eq!(cluster.timed(n, "SET k:old 2").0, refused);
+        assert!(cluster.shows_stall(n));
         assert!(cluster.reads_at_once(n));
     }
     cluster.pass(3_000);
     assert_eq!(cluster.timed((leader + 1) % 3, "SET k:new 3").0, "+OK\r\n");
     cluster.pass(3_000);
+    assert!(!cluster.shows_stall(leader));
+    let told = cluster.told.iter().filter_map(|it| match it {
+        (n, crate::Output::Event(crate::Event::Disk { hangs })) if *n == leader => Some(*hangs),
+        _ => None,
+    });
+    assert_eq!(told.collect::<Vec<_>>(), [true, false]);
     assert!(cluster.reads_at_once(0));
     assert_eq!(cluster.core(leader).groups[&GROUP].raft.term(), term);
 }

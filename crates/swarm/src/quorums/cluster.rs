@@ -292,12 +292,6 @@ impl<W> Cluster<W> {
         self.last.remove(&node)
     }
 
-    /// Ends all faults. A rough network stays so, unless chunks are tiny: a split begins anew under each leader of the
-    /// catalog, and in so many pieces it may outlast them all (seeds 1254 and 4174).
-    pub(super) fn heal(&mut self) {
-        if self.narrow.is_empty() { self.world.apply(&Fault::HealAll) } else { self.world.calm() }
-    }
-
     /// A fault by chance.
     pub(super) fn misfortune(&mut self) {
         let node = NodeId(self.prng.range(1, NODES));

@@ -309,7 +309,7 @@ impl Clients {
 
     /// Everything mends, and soon all hold the same; how long it took.
     fn heal(&mut self) -> Result<Duration, String> {
-        self.cluster.heal();
+        self.cluster.world.apply(&Fault::HealAll);
         let (since, mut tries) = (self.cluster.world.now(), 0);
         while !self.converged() {
             let took = self.cluster.world.now().since(since);

@@ -1,0 +1,194 @@
+//! Requests whose time is over: each command hears whether it may have been done, and what was missing.
+
+use super::{Busy, Counters, What};
+use crate::api::ConnId;
+use crate::message::GroupId;
+use crate::quorum::Fate;
+use crate::state::{Node, Timer};
+use data::Run;
+use protocol::Effects;
+use stdx::{Mutant, Now};
+use wire::resp::{Args, Reply};
+
+/// Whether a command only shows what the catalog holds.
+fn shows(args: &Args) -> bool {
+    let of = |name: &str| data::lookup(args.name()).is_some_and(|spec| spec.name == name);
+    let keyspaces = args.is(1, "list") || args.is(1, "show") || args.is(1, "explain");
+    of("node") && args.is(1, "list") || of("keyspace") && keyspaces
+}
+
+pub(super) fn may_write(args: &Args) -> bool {
+    data::lookup(args.name()).is_none_or(|spec| !matches!(spec.run, Run::Read(_)))
+}
+
+impl Counters {
+    /// A read may always say no quorum; a write only if nothing of it can still happen.
+    pub(super) fn too_late(&mut self, may_be_done: bool, reason: &str) -> Reply {
+        if may_be_done {
+            self.unknown += 1;
+            Reply::err(format!("UNKNOWN outcome: no answer in time; {reason}"))
+        } else {
+            self.no_quorum += 1;
+            Reply::err(format!("CLUSTERDOWN {reason}"))
+        }
+    }
+}
+
+impl Node {
+    /// The node wants to be woken no later than the earliest deadline of all requests. Nearly every request is answered
+    /// long before its own, so the timer is not moved on with each: ringing early costs one look.
+    pub(crate) fn arm_deadlines(&mut self) {
+        if let Some((next, _)) = self.gateway.deadlines.first() {
+            self.timers.no_later(Timer::Request, *next);
+        }
+    }
+
+    /// Requests whose deadline has passed are answered with what is known about them.
+    pub(crate) fn deadlines(&mut self, now: Now, out: &mut Effects<Node>) {
+        while let Some((at, id)) = self.gateway.deadlines.first().copied() {
+            if at > now.mono {
+                break;
+            }
+            if self.expire_batches(now, id) {
+                self.complete(now, id, out);
+            } else {
+                self.expire(now, id);
+            }
+        }
+        self.arm_deadlines();
+    }
+
+    /// Answers the open parts, if commands may have fared differently: in several batches, or one over quorums.
+    fn expire_batches(&mut self, now: Now, id: ConnId) -> bool {
+        let busy = &mut self.gateway.conns.get_mut(&id).expect("it waits").busy;
+        let is_mixed = |busy: &mut Busy| match busy.what {
+            What::Batch(_) => busy.parts[0].op.is_some() && self.quorums.holds(busy.parts[0].group),
+            _ => matches!(busy.what, What::Dealt),
+        };
+        let Some(mut busy) = busy.take_if(is_mixed) else { return false };
+        for nth in 0..busy.parts.len() {
+            let Some(number) = busy.parts[nth].op.take() else { continue };
+            let sent = self.forget(number).is_none_or(|op| op.sent);
+            let reason = self.no_quorum(now, busy.parts[nth].group);
+            let reply = |(place, args)| match self
+                .quorums
+                .fate(number, place)
+                .unwrap_or(Fate::Open { sent })
+            {
+                Fate::Answered(reply) => reply,
+                Fate::Open { sent } => {
+                    self.gateway.counters.too_late(sent && may_write(args), &reason)
+                }
+            };
+            busy.parts[nth].replies = busy.commands_of(nth).enumerate().map(reply).collect();
+        }
+        self.conn(id).busy = Some(busy);
+        true
+    }
+
+    fn expire(&mut self, now: Now, id: ConnId) {
+        let busy = self.release(id).expect("deadlines belong to something under way");
+        self.time(now, id, &busy);
+        let mut sent =
+            matches!(busy.what, What::Decide { .. } | What::Gone { .. } | What::Known { .. });
+        let mut group = busy.parts.first().map_or(0, |part| part.group);
+        for part in &busy.parts {
+            let Some(op) = part.op.and_then(|number| self.forget(number)) else {
+                sent = true; // Answered: if it was a write, it was done.
+                continue;
+            };
+            sent |= op.sent;
+            group = op.group;
+        }
+        if self.config.planted.is(Mutant::ExpireSilently) {
+            return;
+        }
+        if matches!(busy.what, What::Refresh) && busy.commands.iter().all(shows) {
+            // Nobody can say what is new. Who looks for the cause needs what this node knows, now more than ever.
+            let conn = self.conn(id);
+            conn.fresh = true;
+            conn.requeue(busy.commands, None);
+            self.gateway.ready.push_back(id);
+            return;
+        }
+        let between = self.catalog().reshards().next().map(|(keyspace, _)| &keyspace.name);
+        let reason = match (&busy.what, between) {
+            (What::Epoch { .. }, Some(name)) => {
+                format!("keys of keyspace {name} are still on their way to another partition")
+            }
+            // A declaration asks others for keys that it would hide: one of them keeps it waiting.
+            (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
+            (What::Gone { name, .. }, _) => {
+                format!("keyspace {name} is gone once a majority of each partition has closed it")
+            }
+            _ => self.no_quorum(now, group),
+        };
+        let atomic = matches!(busy.what, What::Exec { .. });
+        let lenient = self.config.planted.is(Mutant::NoQuorumOnTimeout);
+        let any_write = !matches!(
+            busy.what,
+            What::Watch
+                | What::Refresh
+                | What::Epoch { .. }
+                | What::Level(_)
+                | What::Relay { write: false }
+        );
+        let conn = self.gateway.conns.get_mut(&id).expect("just released");
+        for args in &busy.commands {
+            let may_be_done = any_write && sent && !lenient && (atomic || may_write(args));
+            conn.failed(args, &self.gateway.counters.too_late(may_be_done, &reason));
+        }
+        self.gateway.ready.push_back(id);
+    }
+
+    /// A partition that has no quorum, as far as this node hears.
+    fn silent(&self, now: Now) -> Option<GroupId> {
+        let lacks = |id: &GroupId| {
+            let quorum = self.groups.get(id).map(|group| group.quorum(now));
+            quorum.is_some_and(|(heard, _, needs)| heard < needs)
+        };
+        self.catalog().partitions().map(|(_, partition)| partition.group).find(lacks)
+    }
+
+    /// Which keyspace lacks which quorum.
+    fn no_quorum(&self, now: Now, group: GroupId) -> String {
+        let name = if group == crate::catalog::CATALOG_GROUP {
+            "catalog"
+        } else {
+            self.catalog().partition(group).map_or("?", |partition| &partition.name)
+        };
+        if self.quorums.holds(group) {
+            return format!("no quorum: too few replicas of keyspace {name} have answered");
+        }
+        let lost = self.catalog().partition(group).filter(|partition| partition.is_lost());
+        if let Some(nodes) = lost.and_then(super::show::damaged) {
+            return format!("no quorum: keyspace {name} is damaged beyond repair (nodes: {nodes})");
+        }
+        if self.is_stalled(now, group) {
+            return format!("no quorum: too many disks of keyspace {name} do not sync");
+        }
+        let seen = self.groups.get(&group).map(|group| (group.leader_node(), group.quorum(now)));
+        match seen {
+            Some((_, (heard, of, needs))) if heard < needs => {
+                format!("no quorum: keyspace {name} has {heard} of {of}, needs {needs}")
+            }
+            Some((None, (heard, of, needs))) => format!(
+                "no quorum: keyspace {name} has no leader yet ({heard} of {of} heard, needs {needs})"
+            ),
+            Some((Some(leader), _)) => format!(
+                "no quorum: keyspace {name} is led by node {leader}, which does not confirm what this node asks"
+            ),
+            None => match self.damaged.get(&group) {
+                Some(lost) => {
+                    format!("no quorum: keyspace {name} is damaged here at {}", lost.place)
+                }
+                None => match self.catalog().partition(group).and_then(super::show::damaged) {
+                    Some(nodes) => {
+                        format!("no quorum: keyspace {name} is damaged (nodes: {nodes})")
+                    }
+                    None => format!("no quorum: keyspace {name} has no member that answers"),
+                },
+            },
+        }
+    }
+}

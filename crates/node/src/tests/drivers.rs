@@ -1,0 +1,100 @@
+//! Keys change hands while the catalog changes its leader.
+
+use super::handovers::{ABD, STRICT, filled};
+use super::leaders::Cluster;
+use crate::catalog::Handover;
+use crate::{CATALOG_GROUP, Config};
+use stdx::NodeId;
+
+const RAFT: &str = "REPLICATION raft N=3";
+
+/// A split that takes more than 20 s, and its driver, which leads neither the catalog nor the keys.
+fn deposed(contract: &str) -> (Cluster, usize) {
+    let transfer_rate = if contract == RAFT { 1_500 } else { 6_000 };
+    let mut cluster = filled(contract, move |it| Config { transfer_rate, ..it });
+    let driver = cluster.leaders()[&CATALOG_GROUP];
+    if contract == RAFT {
+        cluster.says(&format!("KEYSPACE LEADER q TO {}", if driver == 1 { 3 } else { 2 }));
+    }
+    cluster.does("KEYSPACE SPLIT q AT 010");
+    cluster.pass(3_000);
+    let attempt = cluster.stage(driver);
+    cluster.isolate(driver as u64 + 1);
+    cluster.pass(1_500);
+    cluster.sides.clear();
+    cluster.pass(500);
+    assert_ne!(cluster.leaders()[&CATALOG_GROUP], driver);
+    assert_eq!(cluster.stage(driver), attempt, "{contract}");
+    (cluster, driver)
+}
+
+impl Cluster {
+    fn stage(&self, n: usize) -> (u64, Handover) {
+        let way = self.core(n).catalog().get("q").unwrap().reshard.as_ref().expect("under way");
+        (way.epoch, way.stage)
+    }
+
+    /// The next stage at a node, and after how many milliseconds.
+    fn next_stage(&mut self, n: usize) -> (Handover, u64) {
+        let (before, began) = (self.stage(n), self.now());
+        while self.stage(n) == before {
+            assert!(self.now() - began < 90_000, "it stays at {before:?}");
+            self.pass(1);
+        }
+        (self.stage(n).1, self.now() - began)
+    }
+
+    fn deafen(&mut self, n: usize) {
+        self.cut = (1..=5).map(|from| (NodeId(from), NodeId(n as u64 + 1))).collect();
+    }
+
+    fn ends_whole(&mut self) {
+        self.comes_to_rest();
+        assert_eq!(self.found(), 100);
+    }
+}
+
+#[test]
+fn who_has_begun_a_copy_sees_it_through() {
+    for contract in [RAFT, STRICT, ABD] {
+        let (mut cluster, driver) = deposed(contract);
+        cluster.does("SET q:new meanwhile");
+        let after = cluster.stage(driver).0;
+        assert_eq!(cluster.next_stage(driver).0, Handover::Between { after }, "{contract}");
+        assert!(matches!(cluster.next_stage(driver).0, Handover::Clearing(_)), "{contract}");
+        cluster.ends_whole();
+        assert_eq!(cluster.says("GET q:new"), "$9 meanwhile");
+    }
+}
+
+/// Soon, if clients wait.
+#[test]
+fn the_leader_takes_over_from_one_that_is_dead_or_deaf() {
+    let cases =
+        [(false, true, 7_000), (false, false, 18_000), (true, true, 1_000), (true, false, 2_900)];
+    for contract in [RAFT, STRICT] {
+        for (is_between, dies, within) in cases {
+            let (mut cluster, driver) = deposed(contract);
+            let leader = cluster.leaders()[&CATALOG_GROUP];
+            if is_between {
+                cluster.next_stage(leader);
+            }
+            if dies {
+                cluster.crash(driver);
+            } else {
+                cluster.deafen(driver);
+            }
+            let (stage, took) = cluster.next_stage(leader);
+            assert!(
+                stage == Handover::Ahead && took < within,
+                "{contract}: {stage:?} after {took} of {within}"
+            );
+            if dies {
+                cluster.start(driver);
+            } else {
+                cluster.cut.clear();
+            }
+            cluster.ends_whole();
+        }
+    }
+}
