@@ -253,6 +253,10 @@ impl Abd {
             let promised = self.standing.promised >= joining.wanted.epoch;
             assert!(promised || !joining.seals, "it seals others, and answers itself");
         }
+        assert!(
+            self.change.is_some() || self.fetch_again.is_none(),
+            "it fetches, and joins nothing"
+        );
         assert!(self.refused.is_empty() || self.is_sealed(), "refused, and by no promise");
         if !self.is_unchanged {
             self.table.check();

@@ -68,7 +68,8 @@ impl Table {
     }
 
     fn add(&mut self, at: Position, bytes: u64, says: Says) {
-        self.newest.insert(at, (says, self.written));
+        let before = self.newest.insert(at, (says, self.written));
+        assert!(before.is_none(), "two records at {at:?}");
         self.written += bytes;
         self.live += bytes;
     }
@@ -127,7 +128,8 @@ impl Table {
         self.add(at, bytes, Says::Register(key));
         if let Some(before) = self.registers.insert(place, Held { version, at, bytes }) {
             assert!(before.at < at, "a record before the last one");
-            self.newest.remove(&before.at);
+            let needed = self.newest.remove(&before.at);
+            assert!(needed.is_some(), "a register without a record");
             self.live -= before.bytes;
         }
         assert!(self.live <= self.written, "more is live than was written");

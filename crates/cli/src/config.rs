@@ -200,10 +200,8 @@ impl Config {
         if let Some(zone) = &read.zone {
             contract::check_zone(zone.get_ref()).map_err(|e| source.at(zone, e.message))?;
         }
-        let default_contract = match read.default_contract {
-            Some(words) => Some(source.contract(&words, read.join.len())?),
-            None => None,
-        };
+        let contract = read.default_contract.map(|words| source.contract(&words, read.join.len()));
+        let default_contract = contract.transpose()?;
         let max_value = read.max_value.map_or(Ok(nodes::MAX_VALUE), usize::try_from);
         Ok(Config {
             cluster: cluster.into_inner(),

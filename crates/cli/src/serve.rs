@@ -91,7 +91,7 @@ pub(crate) fn options(file: Config) -> NodeOptions {
     config.request_timeout = file.request_timeout;
     config.clients.requirepass = file.requirepass;
     config.clients.cluster_mode = file.cluster_mode;
-    config.clients.is_ordered_by_key = file.pipeline_order == crate::config::Order::Key;
+    config.clients.is_ordered_by_key = file.pipeline_order == config::Order::Key;
     config.max_value = file.max_value;
     config.snapshot_bytes = file.snapshot_bytes;
     config.transfer_rate = file.transfer_rate;

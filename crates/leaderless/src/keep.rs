@@ -16,6 +16,9 @@ impl Leaderless {
     ) {
         assert!(self.config.owns(), "only owners have a table");
         if let Some((before, after)) = self.table.merge(place, known) {
+            let is_told =
+                |dot| known.standing.contains_key(dot) || before.standing.contains_key(dot);
+            assert!(after.standing.keys().all(is_told), "a version from nowhere");
             self.note_losers(now, &place.1, &before, &after);
             self.write_known(place, after, out);
         }

@@ -10,9 +10,7 @@ pub(crate) fn report(event: Event) {
         Event::Leader { keyspace, term, leader: Some(leader) } => {
             info!(keyspace, term, %leader, "leader");
         }
-        Event::Leader { keyspace, term, leader: None } => {
-            info!(keyspace, term, "no leader known");
-        }
+        Event::Leader { keyspace, term, leader: None } => info!(keyspace, term, "no leader known"),
         Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
         Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted"),
         Event::Snapshot { keyspace, index, bytes, received } => {

@@ -124,6 +124,9 @@ struct Nodes {
     fixed_timeout: bool,
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     phi: bool,
+    /// `pipeline-order = "key"`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    by_key: bool,
     /// After how long a silent node is given up, if ever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     replace_after: Option<Span>,
@@ -268,6 +271,7 @@ fn setup(setup: &Setup) -> [Line; 5] {
             heartbeat: Span(node.heartbeat),
             fixed_timeout: node.detector == Detector::Heartbeat,
             phi: node.detector == Detector::Phi,
+            by_key: node.clients.is_ordered_by_key,
             replace_after: node.replace_after.map(Span),
             max_value: node.max_value,
             snapshot_bytes: node.snapshot_bytes,
@@ -451,7 +455,7 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         invitation: None,
         zone: String::new(),
         request_timeout: nodes.request_timeout.0,
-        clients: Default::default(),
+        clients: node::ClientsConfig { is_ordered_by_key: nodes.by_key, ..Default::default() },
         max_value: nodes.max_value,
         election: (nodes.election.0.0, nodes.election.1.0),
         heartbeat: nodes.heartbeat.0,

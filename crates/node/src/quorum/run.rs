@@ -143,7 +143,10 @@ impl Answer {
 impl Command {
     /// Keys that were read at the same time as others, and miss what comes `before` these.
     fn missed(&self, before: &Dots) -> impl Iterator<Item = usize> {
-        (0..self.answers.len()).filter(|key| matches!(&self.answers[*key], Some(Answer::Known(known, _)) if !known.seen.covers(before)))
+        (0..self.answers.len()).filter(|key| match &self.answers[*key] {
+            Some(Answer::Known(known, _)) => !known.seen.covers(before),
+            _ => false,
+        })
     }
 }
 

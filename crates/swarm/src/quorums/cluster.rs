@@ -4,7 +4,7 @@ use node::{
     Address, Config, ConnId, Invitation, Letter, Newcomer, Node, Output, Request, TablesConfig,
 };
 use sim::{Boot, BootFailed, Booted, Event, Fault, Start, World, WorldConfig};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use stdx::{Duration, Instant, NodeId, NodeSet, Planted, Prng, WallClock};
 use storage::{Log, LogConfig};
 use wire::resp::{Args, Incoming, Reply, ReplyParser};
@@ -42,7 +42,7 @@ fn config(node: NodeId, of: &Nodes) -> Config {
         invitation: of.invitation.clone().filter(|_| !founds),
         zone: String::new(),
         request_timeout: Duration::from_secs(2),
-        clients: Default::default(),
+        clients: node::ClientsConfig { is_ordered_by_key: node.0 % 2 == 1, ..Default::default() },
         max_value: 1 << 20,
         election: (Duration::from_millis(300), Duration::from_millis(600)),
         heartbeat: Duration::from_millis(50),
@@ -98,6 +98,16 @@ pub(super) struct Answer<W> {
     pub(super) text: Option<String>,
 }
 
+/// So many replies, each as one line. Only the last may be an array.
+fn replies(text: &str, count: usize) -> impl Iterator<Item = String> {
+    let mut lines = text.split("\r\n").peekable();
+    (1..=count).map(move |nth| {
+        let is_bulk = lines.peek().is_some_and(|it| it.starts_with('$') && *it != "$-1");
+        let length = if nth == count { usize::MAX } else { 1 + usize::from(is_bulk) };
+        lines.by_ref().take(length).collect::<Vec<_>>().join(" ").trim_end().into()
+    })
+}
+
 /// Five nodes with one keyspace over quorums. A client at each asks one thing at a time, and `W` says what it waits
 /// for.
 #[expect(missing_debug_implementations, reason = "a whole cluster is not for printing")]
@@ -109,7 +119,7 @@ pub struct Cluster<W> {
     narrow: Vec<Fault>,
     pub(super) backlogs: u64,
     /// One connection on each node, with what it waits for; none is [`Cluster::ask`].
-    waits: BTreeMap<(NodeId, ConnId), Option<W>>,
+    waits: BTreeMap<(NodeId, ConnId), VecDeque<Option<W>>>,
     last: BTreeMap<NodeId, String>,
     conns: BTreeMap<NodeId, u64>,
     /// Whether a newcomer has ever asked to be let in.
@@ -189,16 +199,17 @@ impl<W> Cluster<W> {
                 self.door = None;
                 self.let_in(&bytes);
             }
-            Event::Output { node, output: Output::Reply { conn, bytes, .. } } => {
-                let text = String::from_utf8_lossy(&bytes).replace("\r\n", " ");
-                let text = text.trim_end().to_string();
-                match self.waits.remove(&(node, conn)) {
-                    Some(Some(waits)) => {
-                        self.answers.push(Answer { node, at, waits, text: Some(text) });
+            Event::Output { node, output: Output::Reply { conn, bytes, answered, .. } } => {
+                for text in replies(&String::from_utf8_lossy(&bytes), answered) {
+                    match self.waits.get_mut(&(node, conn)).and_then(VecDeque::pop_front) {
+                        Some(Some(waits)) => {
+                            self.answers.push(Answer { node, at, waits, text: Some(text) });
+                        }
+                        Some(None) => _ = self.last.insert(node, text),
+                        None => {}
                     }
-                    Some(None) => _ = self.last.insert(node, text),
-                    None => {}
                 }
+                self.waits.retain(|_, waits| !waits.is_empty());
             }
             Event::Down { node, .. } => {
                 // Numbers go on: a node that is up again may have been asked before this was heard.
@@ -206,7 +217,7 @@ impl<W> Cluster<W> {
                     self.door = None; // That connection is closed.
                 }
                 let gone = self.waits.extract_if(.., |(there, _), _| *there == node);
-                let gone = gone.filter_map(|(_, waits)| waits);
+                let gone = gone.flat_map(|(_, waits)| waits).flatten();
                 self.answers.extend(gone.map(|waits| Answer { node, at, waits, text: None }));
             }
             Event::Output { .. } | Event::Up { .. } | Event::Token(_) => {}
@@ -220,18 +231,25 @@ impl<W> Cluster<W> {
 
     /// False if the node is down: then nothing was asked.
     pub(super) fn send(&mut self, node: NodeId, line: &str, waits: Option<W>) -> bool {
+        self.pipe(node, vec![(line.into(), waits)])
+    }
+
+    /// The same with a pipeline.
+    pub(super) fn pipe(&mut self, node: NodeId, lines: Vec<(String, Option<W>)>) -> bool {
         assert!(!self.is_busy(node), "a client asks one thing at a time");
-        let command = line.split(' ').map(str::as_bytes).collect::<Args>();
-        let taken = self.open(node, command);
+        let command = |line: String| line.split(' ').map(str::as_bytes).collect::<Args>();
+        let (commands, waits) =
+            lines.into_iter().map(|(line, waits)| (command(line), waits)).unzip();
+        let taken = self.open(node, commands);
         self.waits.extend(taken.map(|conn| ((node, conn), waits)));
         taken.is_some()
     }
 
-    /// One command on a connection of its own; none if the node is down.
-    fn open(&mut self, node: NodeId, command: Args) -> Option<ConnId> {
+    /// Commands on a connection of their own; none if the node is down.
+    fn open(&mut self, node: NodeId, commands: Vec<Args>) -> Option<ConnId> {
         let conn = self.conns.entry(node).or_insert(0);
         *conn += 1;
-        let (conn, address, commands) = (ConnId(*conn), "10.0.0.1:1".into(), vec![command]);
+        let (conn, address) = (ConnId(*conn), "10.0.0.1:1".into());
         let opened = self.world.request(node, Request::Open { conn, address }).is_ok();
         let taken =
             opened && self.world.request(node, Request::Commands { conn, commands }).is_ok();
@@ -252,7 +270,7 @@ impl<W> Cluster<W> {
             Newcomer { cluster, disk, address, zone, level: node::LEVEL, replaces: None };
         let letter = wire::encode(&Letter::Newcomer(newcomer));
         let words = [&b"NODE"[..], b"JOIN", &letter];
-        self.door = self.open(node, words.into_iter().collect()).map(|conn| (node, conn));
+        self.door = self.open(node, vec![words.into_iter().collect()]).map(|conn| (node, conn));
     }
 
     /// A newcomer that has heard nothing asks again. Whoever was invited and never comes may hold hints, for all that

@@ -6,7 +6,7 @@ use super::cuts::Cutter;
 use super::{Counts, PATIENCE, says_something};
 use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
-use check::{Budget, Outcome, Verdict, linearizable};
+use check::{Budget, Key, Model, Outcome, Verdict, linearizable};
 use sim::Fault;
 use stdx::{Duration, NodeId, NodeSet, Planted};
 
@@ -16,6 +16,34 @@ pub type History = check::History<KvOp, Reply>;
 const KEYS: u64 = 3;
 /// A move is over so long after everything was healed.
 const SETTLED: Duration = Duration::from_secs(20);
+
+/// Registers whose clients rely on the order of a pipeline.
+struct Pipelined;
+
+impl Model for Pipelined {
+    type Op = KvOp;
+    type Result = Reply;
+    type State = Option<Bytes>;
+
+    fn initial(&self) -> Self::State {
+        Kv.initial()
+    }
+    fn step(&self, state: &Self::State, op: &KvOp, result: Option<&Reply>) -> Option<Self::State> {
+        Kv.step(state, op, result)
+    }
+    fn is_read(&self, op: &KvOp) -> bool {
+        Kv.is_read(op)
+    }
+    fn is_pipelined(&self, _: &KvOp) -> bool {
+        true
+    }
+    fn keys(&self, op: &KvOp) -> Vec<Key> {
+        Kv.keys(op)
+    }
+    fn cannot_tell(&self, writer: &KvOp, op: &KvOp, result: Option<&Reply>) -> bool {
+        Kv.cannot_tell(writer, op, result)
+    }
+}
 
 /// What came back. What a node that went down was asked may have been done.
 fn outcome(text: Option<&str>) -> Outcome<Reply> {
@@ -34,7 +62,7 @@ fn outcome(text: Option<&str>) -> Outcome<Reply> {
 /// Clients of a keyspace `r`, which `create` declares, under the faults of a seed.
 pub fn record(seed: u64, faults: bool, create: &str, planted: Planted) -> History {
     let mut cluster: Cluster<usize> = Cluster::new(seed, faults, create, planted);
-    clients(&mut cluster, faults, &mut None, &mut None)
+    clients(&mut cluster, (faults, 1), &mut None, &mut None)
 }
 
 /// An operator who has the keys moved, and what came of it.
@@ -74,13 +102,12 @@ impl Operator {
 
 fn clients(
     cluster: &mut Cluster<usize>,
-    faults: bool,
+    (faults, depth): (bool, u64),
     operator: &mut Option<Operator>,
     cutter: &mut Option<Cutter>,
 ) -> History {
     let rounds = if cutter.is_some() { 2_000 } else { 720 };
     let mut history = History::new();
-    let moment = |cluster: &Cluster<usize>| cluster.world.now().0;
     let says = |history: &History| {
         let counts = [history.len(), history.answered(), history.overlapping()];
         says_something(counts.map(|count| count as u64))
@@ -112,21 +139,37 @@ fn clients(
         if cluster.is_busy(node) {
             continue;
         }
+        let more = if depth > 1 { cluster.prng.below(depth) } else { 0 };
+        let keys = (0..more).map(|_| cluster.prng.below(KEYS)).chain([key]).collect();
+        ask(cluster, node, (keys, round * depth), &mut history);
+    }
+    history
+}
+
+/// Reads or writes each of the keys in one pipeline; values count from `first`.
+fn ask(
+    cluster: &mut Cluster<usize>,
+    node: NodeId,
+    (keys, first): (Vec<u64>, u64),
+    history: &mut History,
+) {
+    let (before, mut lines) = (history.len(), Vec::new());
+    for (key, value) in keys.into_iter().zip(first..) {
         let key = format!("r:{key}");
         let (line, command) = if cluster.prng.chance(2, 3) {
             (format!("GET {key}"), Command::Get)
         } else {
             (
-                format!("SET {key} {round}"),
-                Command::Set(Bytes::from(round.to_string().into_bytes())),
+                format!("SET {key} {value}"),
+                Command::Set(Bytes::from(value.to_string().into_bytes())),
             )
         };
-        let number = history.invoked(node.0, KvOp::new(&key, command), moment(cluster));
-        if !cluster.send(node, &line, Some(number)) {
-            history.operations.pop(); // Nobody was there to be asked.
-        }
+        let number = history.invoked(node.0, KvOp::new(&key, command), cluster.world.now().0);
+        lines.push((line, Some(number)));
     }
-    history
+    if !cluster.pipe(node, lines) {
+        history.operations.truncate(before); // Nobody was there to be asked.
+    }
 }
 
 /// Soon after everything is healed no move is under way any more, and every node reads and writes. What they read is
@@ -182,9 +225,11 @@ pub(super) fn judged(
     let (epoch, owners, replaced) = (0, NodeSet::new(), 0);
     let mut operator = moves.then_some(Operator { epoch, owners, replaced });
     let mut cutter = cuts.then(|| Cutter::new("r"));
-    let mut history = clients(&mut cluster, faults, &mut operator, &mut cutter);
+    // In every third, clients send pipelines.
+    let depth = if seed % 3 == 2 { 16 } else { 1 };
+    let mut history = clients(&mut cluster, (faults, depth), &mut operator, &mut cutter);
     serves(&mut cluster, &mut history)?;
-    match linearizable(&Kv, &history, Budget::default()) {
+    match linearizable(&Pipelined, &history, Budget::default()) {
         Verdict::Ok => Ok(Counts::from([
             ("operations", history.len() as u64),
             ("operations answered", history.answered() as u64),

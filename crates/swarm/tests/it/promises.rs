@@ -56,7 +56,7 @@ fn promises_over_quorums_are_kept_in_five_hundred_seeds() {
 }
 
 /// How many seeds a bug may hide in.
-const SEEDS: u64 = 200;
+const SEEDS: u64 = 1_000;
 
 /// Bugs, and where they live. Others need a coincidence that bare cores meet sooner:
 /// `AnswerBeforeRepair`, `BuryEarly`, `CloseDespiteHints`, `LeaveUnheard` and `IgnoreSession` (`leaderless`),
