@@ -3,6 +3,8 @@
 //! Invariants: two replicas that applied the same index are equal, and so are their snapshots byte for byte;
 //! `time` never goes back and is the highest stamp applied; nothing here reads another clock.
 
+pub(crate) use replies::BATCH_REPLIES;
+
 use crate::catalog::{Beside, Catalog, Change, Changed};
 use crate::group::Asker;
 use crate::proposal::{Body, Operation, Outcome, Proposal};

@@ -100,11 +100,10 @@ impl Node {
         Ok(Reply::ok())
     }
 
-    fn promises_session(&self, group: GroupId) -> bool {
-        self.quorums
-            .members
-            .get(&group)
-            .is_some_and(|it| it.info.keyspace.contract.session != Session::NONE)
+    /// Not a group that promises a session. Nor any over quorums, if more batches would only wait for each other.
+    fn is_dealt_to(&self, group: GroupId) -> bool {
+        let Some(member) = self.quorums.members.get(&group) else { return true };
+        member.info.keyspace.contract.session == Session::NONE && !self.quorums.is_crowded()
     }
 
     /// Sends the commands that are queued behind a batch along with it; gives it back if none may go.
@@ -117,7 +116,7 @@ impl Node {
     ) -> Option<Pipeline> {
         if !self.conn(id).deals()
 || !self.quorums.unlisted.is_empty() // A key may have two ways.
-            || self.promises_session(group)
+            || !self.is_dealt_to(group)
             || first.only.is_some_and(data::Spec::is_etcd)
         {
             return Some(first);
@@ -154,8 +153,7 @@ impl Node {
             }
             let hand_of =
                 |group| hands.iter().position(|it| it.group == group).unwrap_or(hands.len());
-            let fits =
-                |node: &Node, group| hand_of(group) < GROUPS && !node.promises_session(group);
+            let fits = |node: &Node, group| hand_of(group) < GROUPS && node.is_dealt_to(group);
             let Some((group, (spec, args))) = self.next_for(now, id, fits) else { break };
             let nth = hand_of(group);
             if nth == hands.len() {

@@ -69,7 +69,10 @@ impl Node {
         for nth in 0..busy.parts.len() {
             let Some(number) = busy.parts[nth].op.take() else { continue };
             let sent = self.forget(number).is_none_or(|op| op.sent);
-            let reason = self.no_quorum(now, busy.parts[nth].group);
+            let reason = match self.quorums.advances(number, now.mono - now.mono.since(busy.since) / 8) {
+true => "replicas answer, but the request takes longer than it may (ATOLL WITH DEADLINE)".into(),
+false => self.no_quorum(now, busy.parts[nth].group),
+};
             let reply = |(place, args)| match self
                 .quorums
                 .fate(number, place)

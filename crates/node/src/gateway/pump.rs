@@ -114,7 +114,7 @@ impl Node {
     fn pump(&mut self, now: Now, id: ConnId, out: &mut Effects<Node>) {
         loop {
             let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
-            while conn.busy.is_none() && conn.catches_up() {}
+            while conn.busy.is_none() && (conn.closing || !conn.behind()) && conn.catches_up() {}
             if conn.busy.is_some() || conn.closing || conn.behind() {
                 break;
             }

@@ -5,7 +5,7 @@ use data::Db;
 use wire::resp::Reply;
 
 /// A batch ends once its replies have more bytes than this.
-const BATCH_REPLIES: usize = 4 << 20;
+pub(crate) const BATCH_REPLIES: usize = 4 << 20;
 /// One reply may have this many bytes more than the longest value: it fits a frame between nodes.
 const LONGEST_REPLY: usize = 32 << 20;
 

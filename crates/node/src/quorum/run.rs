@@ -11,6 +11,7 @@ use super::{Quorums, register, walk};
 use crate::contract::{Contract, Replication};
 use crate::evidence::Rest;
 use crate::gateway::{Owner, What, partly_done};
+use crate::machine::BATCH_REPLIES;
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
@@ -25,8 +26,8 @@ use wire::resp::Reply;
 
 /// About so many keys are under way at a node. More would only wait for each other, until replicas pass for silent.
 const WINDOW: usize = 8192;
-/// A stretch has room for so many however many batches run.
-const LEAST: usize = 16;
+/// So many keys a batch reads before it has an idea of their size.
+const FIRST_READS: usize = 16;
 /// Stretches begin within this part of the time that a batch has left at first: each has most of it.
 const EARLY: u32 = 8;
 
@@ -53,6 +54,11 @@ pub(super) struct Running {
     /// Replicas were waited for in vain.
     has_failed: bool,
     begun: Instant,
+    /// When the core has last answered.
+    heard: Option<Instant>,
+    /// How many keys were read, and the bytes of those replies.
+    read: usize,
+    read_bytes: usize,
 }
 
 impl Part {
@@ -76,11 +82,17 @@ impl Running {
         }
     }
 
+    /// How many keys a stretch may read, if they are like those so far.
+    fn readable(&self) -> usize {
+        (BATCH_REPLIES * self.read).checked_div(self.read_bytes).unwrap_or(FIRST_READS).max(1)
+    }
+
     /// Notes an answer of the core; true if its command has all now.
-    fn hears(&mut self, part: Part, answer: Answer) -> bool {
+    fn hears(&mut self, now: Now, part: Part, answer: Answer) -> bool {
         self.has_failed |=
             matches!(answer, Answer::Failed(why) if !matches!(why, Failure::Siblings(_)));
         self.owed -= 1;
+        self.heard = Some(now.mono);
         let command = &mut self.commands[part.command];
         command.answers[part.key] = Some(answer);
         command.missing -= 1;
@@ -157,10 +169,21 @@ pub(crate) enum Fate {
 }
 
 impl Quorums {
-    /// Keys for the next stretch: some of what is free, or a fair share. Who fills the window may lack a quorum.
+    /// How many keys a batch may have under way: some of what is free, or a fair share, and one at least. Who fills
+    /// the window may lack a quorum.
     fn room(&self) -> usize {
         let free = WINDOW.saturating_sub(self.asked.len());
-        LEAST.max(free / 8).max(WINDOW / 2 / self.running.len()).min(WINDOW / 8)
+        (free / 8).max(WINDOW / 2 / self.running.len()).max(1)
+    }
+
+    /// Whether so many batches run that each has a single key under way.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.running.len() > WINDOW / 4
+    }
+
+    /// Whether a batch has lacked nothing but time: its replicas have answered, also after `lately`.
+    pub(crate) fn advances(&self, number: u64, lately: Instant) -> bool {
+        self.running.get(&number).is_some_and(|it| !it.has_failed && it.heard > Some(lately))
     }
 
     /// Of the command at a place in a batch, if that runs.
@@ -217,8 +240,9 @@ impl Node {
     /// Asks the core all that need wait for no answer; answers the batch when it is over.
     fn go_on_running(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         loop {
+            let room = self.quorums.room();
             let running = self.running(number);
-            if let Some(part) = running.unasked.pop_front_if(|_| running.owed < WINDOW) {
+            if let Some(part) = running.unasked.pop_front_if(|_| running.owed < room) {
                 running.owed += 1;
                 self.ask_core(now, part, out);
             } else if running.owed > 0 {
@@ -247,13 +271,14 @@ impl Node {
             })
         };
         running.replies.len() >= op.operation.items().len()
+            || running.read_bytes > BATCH_REPLIES
             || !running.replies.is_empty() && !running.has_failed && is_late()
     }
 
     fn take_stretch(&mut self, now: Now, number: u64) {
         let Running { group, ref replies, .. } = self.quorums.running[&number];
         let (first, mut replies) = (replies.len(), Vec::new());
-        let room = self.quorums.room();
+        let room = (self.quorums.room(), self.quorums.running[&number].readable());
         let mut stretch = Stretch::new(room, self.is_ordered(number, group));
         let op = &self.gateway.ops[&number];
         let rest = &op.operation.items()[first..];
@@ -340,7 +365,7 @@ impl Node {
                 self.quorums.running.remove(&part.number); // Given up, or its client is gone.
                 continue;
             }
-            if self.running(part.number).hears(part, answer) && !self.asks_on(group, part) {
+            if self.running(part.number).hears(now, part, answer) && !self.asks_on(group, part) {
                 self.quorum_answered(now, part);
             }
             self.go_on_running(now, part.number, out);
@@ -412,6 +437,10 @@ impl Node {
         if let Reply::Error(text) = &reply {
             counters.no_quorum += u64::from(text.starts_with("CLUSTERDOWN"));
             counters.unknown += u64::from(text.starts_with("UNKNOWN"));
+        }
+        if !plan.writes() {
+            running.read += plan.keys.len();
+            running.read_bytes += reply.weight();
         }
         running.replies[*place] = Some(reply);
     }

@@ -4,14 +4,12 @@
 
 use super::plan::{Plan, Task, at};
 use super::run::Answer;
-use data::{Context, Db, Spec};
+use data::{Db, Spec};
 use stdx::{Bytes, Now};
 use wire::resp::{Args, Reply};
 
 /// So many keys are asked for at a time if the command does not say.
 const STEP: u64 = 1024;
-/// So many are deleted at once.
-const DELETED: u64 = 128;
 
 /// How far such a command is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +60,6 @@ impl Walk {
         match said {
             Some(count) => count,
             None if self.scans() => 10,
-            None if self.clears() => DELETED,
             None => STEP,
         }
     }
@@ -87,7 +84,9 @@ impl Walk {
                 return Some(keys);
             }
             self.count += keys.len() as u64;
-            if !self.args.is(0, "dbsize") {
+            if self.args.is(0, "keys") {
+                self.found.extend(keys.into_iter().filter(|key| data::glob(self.args.get(1), key)));
+            } else if !self.args.is(0, "dbsize") {
                 self.found.extend(keys);
             }
         } else {
@@ -97,7 +96,7 @@ impl Walk {
         (self.next.is_some() && !self.scans()).then(anywhere)
     }
 
-    /// What the client hears: as elsewhere, of a table that holds nothing but these keys.
+    /// What the client hears. SCAN runs as elsewhere, on a table that holds nothing but these keys.
     pub(super) fn reply(&self, now: Now, seed: u64) -> Reply {
         if self.clears() {
             return Reply::ok();
@@ -105,20 +104,22 @@ impl Walk {
         if self.args.is(0, "dbsize") {
             return Reply::int(self.count);
         }
+        let mut found = self.found.iter().cloned().map(Reply::Bulk);
+        if self.args.is(0, "keys") {
+            return Reply::Array(found.collect());
+        }
+        if self.args.is(0, "randomkey") {
+            return found.nth(seed as usize % self.found.len().max(1)).unwrap_or(Reply::Null);
+        }
         let mut table = Db::default();
         for key in &self.found {
             let set = [&b"set"[..], key, b""].into_iter().collect();
             data::execute(&mut table, at(now), &set);
         }
-        let cx = Context { seed, ..at(now) };
-        let read = |args: &Args| data::read(&table, cx, args).expect("nothing expires");
-        if !self.scans() {
-            return read(&self.args);
-        }
         // All of them, by the same words.
         let words = self.args.iter().skip(2).chain([&b"count"[..], b"1000000000"]);
         let args = [&b"scan"[..], b"0"].into_iter().chain(words).collect();
-        match read(&args) {
+        match data::read(&table, at(now), &args).expect("nothing expires") {
             Reply::Array(mut parts) if parts.len() == 2 => {
                 parts[0] = Reply::bulk(self.next.unwrap_or(0).to_string());
                 Reply::Array(parts)

@@ -22,15 +22,23 @@ pub(super) struct Stretch {
     free: BTreeMap<u64, usize>,
     /// The first wave behind all commands that run alone.
     floor: usize,
-    /// For so many more keys. The last command may have more.
+    /// For so many more keys, and for so many that are read. The last command may have more.
     room: usize,
+    readable: usize,
     /// All run alone.
     is_ordered: bool,
 }
 
 impl Stretch {
-    pub(super) fn new(room: usize, is_ordered: bool) -> Stretch {
-        Stretch { waves: VecDeque::new(), free: BTreeMap::new(), floor: 0, room, is_ordered }
+    pub(super) fn new((room, readable): (usize, usize), is_ordered: bool) -> Stretch {
+        Stretch {
+            waves: VecDeque::new(),
+            free: BTreeMap::new(),
+            floor: 0,
+            room,
+            readable,
+            is_ordered,
+        }
     }
 
     /// Adds the next command; false if the stretch ends before it.
@@ -44,10 +52,12 @@ impl Stretch {
                 hashes().filter_map(|it| self.free.get(&it).copied()).fold(self.floor, usize::max)
             }
         };
-        if self.room == 0 || wave == WAVES {
+        let reads = if plan.writes() { 0 } else { plan.keys.len() };
+        if self.room == 0 || reads > 0 && self.readable == 0 || wave == WAVES {
             return false;
         }
         self.room = self.room.saturating_sub(plan.keys.len());
+        self.readable = self.readable.saturating_sub(reads);
         if is_alone {
             self.floor = wave + 1;
         } else if self.room > 0 {

@@ -124,6 +124,7 @@ fn without_a_quorum_it_does_not_and_each_command_hears_what_became_of_it() {
 #[test]
 fn keys_under_way_are_bounded_however_many_are_asked_for() {
     let mut cluster = declared(REGISTERS, config);
+    cluster.does(&format!("KEYSPACE CREATE cut {REGISTERS} PARTITIONS 16"));
     for conn in (2..22).map(ConnId) {
         let get = |n| ["GET", &format!("k:{n}")].into_iter().map(str::as_bytes).collect();
         let host = &mut cluster.nodes[0].as_mut().unwrap().0;
@@ -132,7 +133,25 @@ fn keys_under_way_are_bounded_however_many_are_asked_for() {
     }
     let (said, _, most) = cluster.pipes(["GET k:0".into()]);
     assert!(said == "$-1\r\n".repeat(20_001) && (4_000..12_000).contains(&most), "{most}");
-    let keys: String = (0..10_000).map(|n| format!(" k:{n}")).collect();
+    let keys: String = (0..20_000).map(|n| format!(" cut:{n}")).collect();
     let (said, _, most) = cluster.pipes([format!("DEL{keys}")]);
-    assert!(said == ":10000\r\n" && most < 9_000, "{said} {most}");
+    assert!(said == ":20000\r\n" && most < 16_000, "{said} {most}");
+}
+
+#[test]
+fn a_client_that_does_not_read_is_served_no_further() {
+    for contract in [VERSIONS, REGISTERS] {
+        let mut cluster = declared(contract, config);
+        (0..50).for_each(|n| cluster.run(0, &format!("SET k:{n} {}", "v".repeat(200_000))));
+        let served = cluster.pipes((0..500).map(|n| format!("GET k:{}", n % 50))).0.len();
+        assert!((16..25).contains(&(served >> 20)), "{contract}: {served} bytes");
+    }
+}
+
+#[test]
+fn a_command_that_is_too_long_does_not_blame_the_replicas() {
+    let mut cluster = declared(REGISTERS, config);
+    cluster.does("ATOLL WITH DEADLINE 1000");
+    let said = cluster.says(&format!("DEL{}", " k:a".repeat(50_000)));
+    assert!(said.starts_with("-UNKNOWN") && said.contains("replicas answer, but"), "{said}");
 }
