@@ -151,3 +151,19 @@ fn nothing_is_dealt_by_a_catalog_that_lacks_a_keyspace() {
     assert!(!cluster.core(0).quorums.unlisted.is_empty());
     assert_eq!(cluster.first_words("MGET q:x y,SET q:x 1"), "*2 $-1 $-1 +OK");
 }
+
+#[test]
+fn what_is_answered_joins_no_batch_though_its_partition_was_merged() {
+    let mut cluster = ranges(RAFT);
+    cluster.run(0, "SETRANGE k:1 500000 x");
+    cluster.ask_all(0, &[&["GET k:1"; 40][..], &["INCR k:2"]].concat());
+    cluster.pass(100);
+    assert!(cluster.core(0).gateway.conns[&ConnId(1)].behind());
+    cluster.run(1, "KEYSPACE MERGE k AT 2");
+    cluster.comes_to_rest();
+    for _ in 0..10 {
+        cluster.nodes[0].as_mut().unwrap().0.request(Request::Written { conn: ConnId(1) }).unwrap();
+        cluster.pass(10);
+    }
+    assert_eq!(cluster.says("INCR k:2"), ":2");
+}

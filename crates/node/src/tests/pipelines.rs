@@ -119,6 +119,8 @@ fn without_a_quorum_it_does_not_and_each_command_hears_what_became_of_it() {
     words.dedup();
     assert_eq!(words, ["+OK", "-UNKNOWN", "-CLUSTERDOWN", "+PONG"]);
     assert!(u128::from(took) <= config(1).request_timeout.as_millis(), "{took} ms");
+    let (said, again, _) = cluster.pipes((0..100).map(|n| format!("GET k:{n}")));
+    assert!(said.matches("-CLUSTERDOWN").count() == 100 && again < took + 200, "{again} ms");
 }
 
 #[test]
