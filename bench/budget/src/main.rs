@@ -5,8 +5,6 @@
 //! `budget [ROUNDS]`: 50 connections, each with 16 (then 1) commands under way; prints a table of Markdown.
 //! `budget groups`: what an idle group holds, and what a leader sends to two and to six followers.
 
-#[path = "../../../crates/cli/src/memory/allocator.rs"]
-mod allocator;
 mod cluster;
 mod count;
 mod groups;

@@ -1,10 +1,8 @@
 //! The allocator, and how long it keeps what is free.
 
-mod allocator;
-
 // Replies, records and messages are many small blocks, freed on the thread that made them.
 #[global_allocator]
-static ALLOCATOR: allocator::Allocator = allocator::Allocator;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// For so long free memory stays with the process: longer than most nodes take from one snapshot to the next.
 const KEPT_MS: core::ffi::c_long = 600_000;
@@ -37,6 +35,3 @@ pub(crate) fn touch_ahead(bytes: u64) {
     let touched: Vec<Vec<u8>> = (0..blocks).map(|_| vec![0xa5; BLOCK]).collect();
     assert!(touched.iter().all(|block| block[BLOCK - PAGE] != 0), "written, or it was not touched");
 }
-
-#[cfg(test)]
-mod tests;
