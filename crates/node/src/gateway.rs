@@ -2,7 +2,7 @@
 //!
 //! One connection has at most one request under way: consecutive pipelined commands for one group travel
 //! together as one batch (one log entry, if any of them writes), so their order is kept whatever the network
-//! does, and a pipeline costs one round. The next batch leaves when the one before is answered.
+//! does, and a pipeline costs one round. The next batch leaves when the one before is answered (but see `deal`).
 //!
 //! | file | what |
 //! | --- | --- |

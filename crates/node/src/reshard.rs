@@ -8,7 +8,7 @@
 //! writers outrun them. Then they go at once, and if that is too slow the writers are slowed down (`gather`).
 //!
 //! **Handing over**, from `e` on: the catalog says that the slice is between two groups, and gateways hold back
-//! requests for it. The catalog's leader closes both groups to requests routed before `e`, copies what has changed
+//! requests for it. Its driver closes both groups to requests routed before `e`, copies what has changed
 //! last, and settles it at the new group. (Below feature level 3 all is copied now, and nothing ahead.)
 //!
 //! **Clearing**, from `f` on: the slice is the new group's. The leader closes both to requests routed before `f`, and

@@ -1,5 +1,5 @@
 //! Keys over quorums change hands between partitions, in the stages of `crate::reshard`. There is no log that could
-//! refuse what was routed the old way, so every node promises not to send it. The catalog's leader asks one question
+//! refuse what was routed the old way, so every node promises not to send it. The driver asks one question
 //! after the other (`slices` answers), each until all have answered whom it concerns.
 //!
 //! | stage | steps |

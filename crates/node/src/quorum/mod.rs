@@ -12,7 +12,7 @@
 //! | `plan` | a command: what it reads or writes, or why it is refused |
 //! | `owners` | their keys go to other nodes |
 //! | `epochs` | so do registers, from one epoch to the next |
-//! | `handover` | some keys go to another partition: what the catalog's leader asks |
+//! | `handover` | some keys go to another partition: what the driver asks |
 //! | `slices` | what each node does for that |
 //! | `gate` | writers give way to it, and to the disk |
 //! | `strays` | what requests have to mind afterwards |

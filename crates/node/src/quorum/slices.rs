@@ -16,7 +16,7 @@ const STEP: usize = 10_000;
 /// A piece takes up to so many steps, for twice what was written since the one before: else it might never be the last.
 pub(super) const STEPS: usize = 16;
 
-/// From the catalog's leader.
+/// From the driver.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Question {
     /// To every node: is nothing under way any more that you routed before this stage?
@@ -176,7 +176,7 @@ impl Node {
         saved
     }
 
-    /// The catalog's leader asks.
+    /// The driver asks.
     pub(crate) fn hand(
         &mut self,
         now: Now,
