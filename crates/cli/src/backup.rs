@@ -320,6 +320,11 @@ fn full(client: &mut Client, said: &Fields, dir: &Path) -> Result<File, Failure>
         for seq in (1_u64..).take_while(|_| keys > 0) {
             let number = seq.to_string();
             let part = patiently(client, &[b"ATOLL", b"BACKUP", b"CHUNK", number.as_bytes()])?;
+            if part.text("view").ok() != said.text("view").ok() {
+                return Err(format!(
+                    "chunk {seq} is of another state: the leader changed; try again"
+                ));
+            }
             let chunk = part.blob("chunk")?;
             found += node::keys_in(chunk).map_err(|e| format!("chunk {seq}: {e}"))?;
             progress.saw(put(chunk)?);

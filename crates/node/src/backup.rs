@@ -5,6 +5,8 @@
 //! without a replica serves a backup as well as any. The view lives at the one leader that froze it. When it no
 //! longer leads, or nobody has asked for the next chunk for a while, the view is dropped, and the next step
 //! is an error: a backup is of one state or none.
+//! A `Begin` that is sent again may freeze a view of that name at the next leader, too, and either answer may come
+//! first: so each says which `view` it is of, and the asker compares.
 //!
 //! Entries are the same wherever they are committed, so adding them to a backup may go on across leaders. That they
 //! continue that very backup, and not the log of another cluster with the same name and numbers, is seen from
@@ -17,7 +19,7 @@ use crate::state::{Node, Timer};
 use core::hash::Hasher;
 use protocol::Effects;
 use raft::{Entry, Kind};
-use stdx::{Bytes, Digest, Duration, Mutant, Now};
+use stdx::{Bytes, Digest, Duration, Mutant, NodeId, Now};
 use wire::resp::Reply;
 use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 
@@ -133,6 +135,10 @@ fn rows<const N: usize>(rows: [(&str, Reply); N]) -> Reply {
     Reply::Map(rows.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
 }
 
+fn view_row(node: NodeId, index: u64) -> (&'static str, Reply) {
+    ("view", Reply::bulk(format!("{node}.{index}")))
+}
+
 impl Node {
     /// Answers a step, once the read that carries it is confirmed and the state has reached it.
     pub(crate) fn export(&mut self, now: Now, id: GroupId, export: &Export) -> Outcome {
@@ -199,6 +205,7 @@ impl Node {
             ("keys", Reply::int(count)),
             ("bytes", Reply::int(group.machine.bytes())),
             ("chunk", Reply::Bulk(header)),
+            view_row(self.identity.node, mark.index),
         ]))
     }
 
@@ -223,6 +230,7 @@ impl Node {
         let view = group.view.as_mut().filter(|view| view.serves(backup)).ok_or_else(|| {
             refused("its view is gone: the leader changed, or nobody asked for it for too long")
         })?;
+        let of = view_row(self.identity.node, view.mark.index);
         view.pace(now, group.raft.log_bytes(), &self.config);
         let given = view.give(&mut group.machine, seq);
         if given.is_none() && view.is_being_read() {
@@ -232,7 +240,7 @@ impl Node {
         self.timers.set(Timer::Backup(id), Some(now.mono + BACKUP_IDLE));
         let bytes = if planted.is(Mutant::BackupTorn) { self.torn(id, &bytes) } else { bytes };
         let last = last || planted.is(Mutant::BackupEndsEarly);
-        Ok(rows([("last", Reply::int(i64::from(last))), ("chunk", Reply::Bulk(bytes))]))
+        Ok(rows([("last", Reply::int(i64::from(last))), ("chunk", Reply::Bulk(bytes)), of]))
     }
 
     /// The planted bug: each key as it is now, not as it was.

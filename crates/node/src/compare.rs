@@ -59,6 +59,8 @@ struct Rebuild {
     /// The chunk that was asked for last; 0 is the head.
     seq: u64,
     machine: Option<Machine>,
+    /// Which view the head was of. Older leaders do not say.
+    view: Option<Reply>,
     stage: Stage,
 }
 
@@ -290,8 +292,8 @@ impl Node {
         if !idle || group.raft.is_leading() || group.leader_node().is_none() {
             return;
         }
-        group.compared.rebuild =
-            Some(Box::new(Rebuild { backup, seq: 0, machine: None, stage: Stage::Asked }));
+        let rebuild = Rebuild { backup, seq: 0, machine: None, view: None, stage: Stage::Asked };
+        group.compared.rebuild = Some(Box::new(rebuild));
         self.hold_log(id);
         self.rebuild_request(now, id, Export::Begin { backup }, out);
     }
@@ -321,11 +323,13 @@ impl Node {
             Outcome::Done(replies) => replies.first().and_then(piece),
             _ => None,
         };
-        let taken = piece.and_then(|(chunk, last)| {
+        let taken = piece.and_then(|(chunk, last, view)| {
             match &mut rebuild.machine {
                 None => rebuild.machine = Some(Machine::stage(chunk, db, planted).ok()?),
+                Some(_) if rebuild.view.as_ref() != view => return None,
                 Some(machine) => machine.load(chunk).ok()?,
             }
+            rebuild.view = view.cloned();
             Some(last)
         });
         match taken {
@@ -341,7 +345,7 @@ impl Node {
             None => self.give_up_rebuild(id, out),
             Some(false) => {
                 rebuild.stage = Stage::Taken;
-                self.sent(now, piece.map_or(0, |(chunk, _)| chunk.len()));
+                self.sent(now, piece.map_or(0, |(chunk, ..)| chunk.len()));
                 self.hold_log(id);
                 self.fetch_next(now, id, out);
             }
@@ -474,12 +478,12 @@ fn is_put_off(outcome: &Outcome) -> bool {
     matches!(replies.first(), Some(Reply::Error(text)) if text.starts_with("TRYAGAIN"))
 }
 
-/// The chunk in an answer, and whether it was the last.
-fn piece(reply: &Reply) -> Option<(&[u8], bool)> {
+/// The chunk in an answer, whether it was the last, and of which view.
+fn piece(reply: &Reply) -> Option<(&[u8], bool, Option<&Reply>)> {
     let Reply::Map(rows) = reply else { return None };
     let row =
         |name: &str| rows.iter().find(|(key, _)| *key == Reply::bulk(name)).map(|(_, value)| value);
     let Some(Reply::Bulk(chunk)) = row("chunk") else { return None };
     let last = row("last") == Some(&Reply::Int(1)) || row("keys") == Some(&Reply::Int(0));
-    Some((chunk, last))
+    Some((chunk, last, row("view")))
 }

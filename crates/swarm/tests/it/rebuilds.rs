@@ -13,6 +13,7 @@ fn options(seed: u64) -> Options {
 #[test]
 fn replicas_are_rebuilt_amid_faults() {
     hold(0..20, &["replicas rebuilt"], options);
+    hold(980..981, &[], options); // The head of one leader's state, and the keys of the next one's.
 }
 
 #[test]
