@@ -141,7 +141,7 @@ fn held_during_a_backup(planted: Planted) -> usize {
     let end = trio.group(leader).raft.log_bytes() + 65_000;
     let most = trio.writes_until(leader, 20, |trio| trio.group(leader).raft.log_bytes() > end);
     let chunk = trio.run(leader, 2, &["ATOLL BACKUP CHUNK 1"]);
-    assert!(chunk.starts_with("*4 $4 last :0"), "the backup goes on: {chunk}");
+    assert!(chunk.starts_with("*6 $4 last :0"), "the backup goes on: {chunk}");
     most
 }
 
