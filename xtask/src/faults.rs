@@ -100,7 +100,10 @@ fn one(binary: &Path, pages: &Path, fault: &str, seconds: u64) -> Result<(String
     let check = check.map_err(|e| format!("{}: {e}", binary.display()))?;
     let verdict = String::from_utf8_lossy(&check.stdout).into_owned();
     if !check.status.success() {
-        return Err(format!("{fault}: {} is not linearizable:\n{verdict}", history.display()));
+        let how =
+            if check.status.code() == Some(1) { "is not linearizable" } else { "was not judged" };
+        let why = String::from_utf8_lossy(&check.stderr);
+        return Err(format!("{fault}: {} {how}:\n{verdict}{why}", history.display()));
     }
     // It was judged: what is kept is the summary.
     let _ = fs::remove_file(&history);

@@ -11,12 +11,13 @@ pub(crate) mod read;
 mod tests;
 
 use crate::client::{Client, Fields};
-use crate::whole::{named, sync_folder, write_folder};
+use crate::whole::{make_folder, named, sync_folder, write_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
 use common::Common;
 use manifest::{File, Manifest};
 use parts::{Partitions, complete, contract_of, cut_of, keyspaces, partitions, parts, table_of};
+use std::fs::TryLockError;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -68,38 +69,42 @@ enum Verb {
 
 pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
     if let Some(Verb::Verify { dir }) = &args.verb {
-        if !dir.join(manifest::NAME).is_file() {
-            complete(dir)?;
-        }
-        for dir in parts(dir)? {
-            let mut said = read::verify(&dir, Planted::NONE)?;
-            said.extend(
-                moment::of(&dir)?
-                    .map(|at| format!("  the moment of all partitions: position {at}")),
-            );
-            said.iter().for_each(|line| out::line(format_args!("{line}")));
-        }
-        Common::read(dir)?.inspect(|it| it.describe(dir));
-        return Ok(());
+        return verify(dir);
     }
     let dir = args.dir.as_deref().ok_or("a folder is missing")?;
     let mut client = Client::connect(&args.addr, args.password.as_deref())?;
     if !args.all {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
-    all(args, &keyspaces(&mut client)?, dir)
+    let doubt = parts::is_up_to_date(&mut client).err();
+    all(args, (&keyspaces(&mut client)?, doubt), dir)
 }
 
-/// One that fails does not keep the others from their backups.
-fn all(args: &Backup, names: &[String], dir: &Path) -> Result<(), Failure> {
-    let mut missing = Vec::new();
+fn verify(dir: &Path) -> Result<(), Failure> {
+    let all = if dir.join(manifest::NAME).is_file() { Vec::new() } else { complete(dir)? };
+    for dir in parts(dir)? {
+        read::verify(&dir, Planted::NONE)?
+            .iter()
+            .for_each(|line| out::line(format_args!("{line}")));
+    }
+    let Some(common) = Common::read(dir)? else { return Ok(()) };
+    common.describe(dir);
+    common.misses_none(&all)
+}
+
+/// One that fails does not keep the others from their backups; nor does a `doubt` that these are all.
+fn all(
+    args: &Backup,
+    (names, doubt): (&[String], Option<Failure>),
+    dir: &Path,
+) -> Result<(), Failure> {
+    let (mut taken, mut missing) = (Vec::new(), Vec::new());
     for name in names {
         // A connection of its own frees what a failure has left frozen.
         let client = Client::connect(&args.addr, args.password.as_deref());
-        if let Err(why) =
-            client.and_then(|mut it| whole(&mut it, name, &dir.join(name), args.apart))
-        {
-            missing.push(format!("keyspace {name} is not backed up: {why}"));
+        match client.and_then(|mut it| whole(&mut it, name, &dir.join(name), args.apart)) {
+            Ok(()) => taken.push(name.clone()),
+            Err(why) => missing.push(format!("keyspace {name} is not backed up: {why}")),
         }
     }
     if args.keys_only && dir.join(common::NAME).exists() {
@@ -109,10 +114,14 @@ fn all(args: &Backup, names: &[String], dir: &Path) -> Result<(), Failure> {
             path.display()
         ));
     }
-    // A node that has reached no keyspace may be cut off, and know older users than the folder has.
-    if !args.keys_only && missing.len() < names.len() {
+    // A node that is cut off may know older users than the folder has.
+    let may_write = !taken.is_empty() && (doubt.is_none() || !dir.join(common::NAME).exists());
+    missing.extend(
+        doubt.map(|why| format!("newer keyspaces, users and functions may be missing: {why}")),
+    );
+    if !args.keys_only && may_write {
         let client = Client::connect(&args.addr, args.password.as_deref());
-        if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.write(dir)) {
+        if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.beside(taken).write(dir)) {
             missing.push(format!(
                 "users and functions are not backed up: {why}; --keys-only does without"
             ));
@@ -140,7 +149,8 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
     };
     let contract = contract_of(client, keyspace)?;
     let form = |contract: &str| format!("{} TABLE {}", cut_of(contract), table_of(contract));
-    for held in parts(dir).unwrap_or_default() {
+    let earlier = if dir.exists() { parts::within(dir)? } else { Vec::new() };
+    for held in earlier {
         let held = Manifest::read(&held)?;
         if held.whose() == keyspace && form(&held.contract) != form(&contract) {
             return Err(format!(
@@ -153,21 +163,34 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
     }
     let mut source = Source { client, keyspace, before: &before };
     source.is_as_before(dir)?;
-    match &before.names[..] {
-        [only] => take(&mut source, only, dir)?,
-        names if apart => {
-            folders(names, dir).try_for_each(|(name, dir)| take(&mut source, name, &dir))?;
-            let older = dir.join(moment::NAME);
-            if older.exists() {
-                std::fs::remove_file(&older).map_err(|e| format!("{}: {e}", older.display()))?;
-            }
-        }
-        names => together(&mut source, names, dir)?,
-    }
+    let _held = hold_folder(dir, before.names.len() > 1)?;
+    let taken = match &before.names[..] {
+        [only] => take(&mut source, only, dir),
+        names if apart => folders(names, dir)
+            .try_for_each(|(name, dir)| take(&mut source, name, &dir))
+            .and_then(|()| moment::remove(dir)),
+        names => together(&mut source, names, dir),
+    };
+    taken.map_err(
+        |why| if source.was_cut() == Ok(true) { source.cut_meanwhile(dir) } else { why },
+    )?;
     match &before.names[..] {
         [_] => promise(dir, &contract),
         names => folders(names, dir).try_for_each(|(_, dir)| promise(&dir, &contract)),
     }
+}
+
+/// Keeps other runs out, where the file system has locks. Of two first runs of one partition only one can rename its
+/// folder.
+fn hold_folder(dir: &Path, is_of_several: bool) -> Result<Option<std::fs::File>, Failure> {
+    if is_of_several {
+        make_folder(dir)?;
+    }
+    let folder = std::fs::File::open(dir).ok();
+    if let Some(Err(TryLockError::WouldBlock)) = folder.as_ref().map(std::fs::File::try_lock) {
+        return Err(format!("{}: another backup is adding to it", dir.display()));
+    }
+    Ok(folder)
 }
 
 /// A restore is to promise what the keyspace did last, not what it did at the first run.
@@ -191,15 +214,20 @@ struct Source<'a> {
 impl Source<'_> {
     /// Asked before a manifest names what was read: keys that changed hands meanwhile may be in two parts, or in none.
     fn is_as_before(&mut self, dir: &Path) -> Result<(), Failure> {
-        if !self.before.between && partitions(self.client, self.keyspace)? == *self.before {
-            return Ok(());
-        }
-        Err(format!(
-            "{}: partitions of keyspace {} were split or merged meanwhile: earlier runs stand, this one takes another \
-             folder",
+        if self.was_cut()? { Err(self.cut_meanwhile(dir)) } else { Ok(()) }
+    }
+
+    fn was_cut(&mut self) -> Result<bool, Failure> {
+        Ok(self.before.between || partitions(self.client, self.keyspace)? != *self.before)
+    }
+
+    fn cut_meanwhile(&self, dir: &Path) -> Failure {
+        format!(
+            "{}: partitions of keyspace {} were split or merged meanwhile, or it was altered: earlier runs stand; run \
+             it again",
             dir.display(),
             self.keyspace
-        ))
+        )
     }
 }
 
@@ -266,6 +294,7 @@ fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failu
         let file = full(source.client, &said, partial)?;
         let mut manifest =
             Manifest::new(said.text("cluster")?, said.text("keyspace")?, said.text("contract")?);
+        manifest.group = Some(said.number("group")?);
         manifest.files.push(file.clone());
         source.is_as_before(dir)?;
         manifest.write(partial)?;
@@ -320,6 +349,7 @@ fn full(client: &mut Client, said: &Fields, dir: &Path) -> Result<File, Failure>
         for seq in (1_u64..).take_while(|_| keys > 0) {
             let number = seq.to_string();
             let part = patiently(client, &[b"ATOLL", b"BACKUP", b"CHUNK", number.as_bytes()])?;
+            // Older gateways do not see to it.
             if part.text("view").ok() != said.text("view").ok() {
                 return Err(format!(
                     "chunk {seq} is of another state: the leader changed; try again"

@@ -108,7 +108,7 @@ pub(crate) fn run(args: &Check) -> ExitCode {
         out::error("--model bounded-staleness needs --staleness TIME: by how much a read may lag");
         return ExitCode::from(USAGE);
     }
-    let limits = Limits::start(args.time, args.memory);
+    let limits = Limits::start(args.time, args.memory, args.json);
     match load(args, &limits) {
         Ok(loaded) => judged(args, &loaded, &limits),
         Err(failure) => {

@@ -99,6 +99,8 @@ pub(crate) struct Client {
     password: Option<String>,
     stream: Box<dyn Duplex>,
     replies: ReplyParser,
+    /// A command has had no reply: the next one would take it for its own.
+    is_owed: bool,
 }
 
 impl Client {
@@ -120,7 +122,7 @@ impl Client {
         let stream = under_tls(stream, address).map_err(failed)?;
         let replies = ReplyParser::new();
         let (address, known) = (address.to_owned(), password.map(str::to_owned));
-        let mut client = Client { address, password: known, stream, replies };
+        let mut client = Client { address, password: known, stream, replies, is_owed: false };
         let mut hello = vec!["HELLO", "3"];
         if let Some(password) = password {
             hello.extend(["AUTH", "default", password]);
@@ -159,6 +161,15 @@ impl Client {
 
     /// The answer to one command, be it an error; fails if there is none.
     pub(crate) fn answer(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
+        if self.is_owed {
+            return Err(format!("lost the connection to {}", self.address));
+        }
+        let reply = self.exchange(words);
+        self.is_owed = reply.is_err();
+        reply
+    }
+
+    fn exchange(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
         let address = self.address.clone();
         let failed = |e: std::io::Error| format!("lost the connection to {address}: {e}");
         let args: Args = words.iter().copied().collect();

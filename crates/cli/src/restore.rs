@@ -1,29 +1,25 @@
 //! `atoll restore`: a backup into a cluster where its keyspace is not, or is empty.
 //!
-//! The state is made here, from checked bytes, before the cluster is asked for anything; then it goes into the
+//! The state is made here, from checked bytes, before anything changes in the cluster; then it goes into the
 //! keyspace's log piece by piece. The keyspace is not served until the last piece is applied. What was cut off
 //! goes on when it is run again: the cluster knows how far it was, and of which backup and position.
 
+mod target;
+
 use crate::backup::common::Common;
 use crate::backup::manifest::{File, Manifest};
-use crate::backup::parts::{Part, complete, contract_of, cut_of, keyspaces, partitions, table_of};
-use crate::backup::{Progress, moment, read};
+use crate::backup::parts::{Part, complete, cut_of};
+use crate::backup::{moment, read};
 use crate::client::Client;
 use crate::{Failure, out};
 use node::Replay;
-use node::contract::keyspace_of;
+use node::contract::{Contract, keyspace_of};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 use stdx::Planted;
-use wire::resp::Reply;
+use target::{Target, Wanted};
 
 /// About how many bytes of state go into one entry. Also what makes a restore resumable: pieces have numbers.
 const CHUNK: usize = 256 << 10;
-/// How long an argument is at most: the least `max-value` there is.
-const PART: usize = 1 << 10;
-/// How long to go on asking a cluster that does not answer.
-const PATIENCE: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(200);
 
 /// `atoll restore`
 #[derive(Debug, clap::Args)]
@@ -39,16 +35,29 @@ pub(crate) struct Restore {
     /// The log position to restore; without it the last one in the backup
     #[arg(long, value_name = "INDEX")]
     at: Option<u64>,
+    /// Though keys may be missing there, since the keyspace was split or being restored
+    #[arg(long, requires = "at")]
+    partial: bool,
     /// Clauses in place of the contract in the backup, such as 'REPLICATION raft N=1' for a smaller cluster
     #[arg(long, value_name = "CLAUSES")]
     contract: Option<String>,
     /// Without the users and functions that a backup of all keyspaces has
     #[arg(long)]
     keys_only: bool,
+    /// Give up a restore that has not ended: its keyspace is dropped, or `default` is served again
+    #[arg(long, conflicts_with_all = ["at", "contract"])]
+    abandon: bool,
 }
 
 pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     let all = complete(&args.dir)?;
+    if args.abandon {
+        return all.iter().map(|parts| parts[0].1.whose()).try_for_each(|name| {
+            let said = Target::connect(args, name)?.abandon()?;
+            out::line(format_args!("keyspace {name} {said}"));
+            Ok(())
+        });
+    }
     let common = if args.keys_only { None } else { Common::read(&args.dir)? };
     match (&all[..], args.at) {
         ([_, _, ..], Some(_)) => {
@@ -62,61 +71,50 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
         }
     }?;
     let Some(common) = common else { return Ok(()) };
-    common.restore(&mut Client::connect(&args.addr, args.password.as_deref())?)
+    common.restore(&mut Client::connect(&args.addr, args.password.as_deref())?)?;
+    common.misses_none(&all)
 }
 
 /// A keyspace, from the backups of all its partitions; as one of `several`, unless that was done before.
 fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure> {
-    let keyspace = parts[0].1.whose();
-    let (mut sealed, mut changed, mut all, mut last) = (false, false, 0, 0);
-    let position = |dir, manifest: &Manifest| {
-        moment::of(dir).map(|moment| args.at.or(moment).unwrap_or(manifest.last().index))
+    let (keyspace, before) = (parts[0].1.whose(), &parts[0].1.contract);
+    let contract = contract(args, &parts[0].1)?;
+    let state = |(dir, manifest): &Part, at| match args.partial {
+        true => read::replay(dir, manifest, at, Planted::NONE).map(|(state, _)| state),
+        false => read::state(dir, manifest, at, Planted::NONE),
     };
-    // The later ones are made twice, since only one is to be in memory.
-    for (dir, manifest) in &parts[1..] {
-        read::state(dir, manifest, position(dir, manifest)?, Planted::NONE)?;
-    }
-    let mut target = Target {
-        addr: &args.addr,
-        password: args.password.as_deref(),
-        client: Client::connect(&args.addr, args.password.as_deref())?,
-    };
-    for (nth, (dir, manifest)) in parts.iter().enumerate() {
-        let at = position(dir, manifest)?;
-        let state = read::state(dir, manifest, at, Planted::NONE)?;
-        let (name, keys) = (&manifest.keyspace, state.keys());
-        out::line(format_args!(
-            "{}: whole; {keys} keys of keyspace {name} at position {at}",
-            dir.display()
-        ));
-        let names = keyspaces(&mut target.client)?;
+    let names = Target::connect(args, keyspace)?.keyspaces()?;
+    let (mut wanted, mut only) = (Vec::new(), None);
+    for part @ (dir, manifest) in parts {
+        let at = args.at.or(moment::of(dir)?).unwrap_or(manifest.last().index);
+        let (state, id) = (state(part, at)?, backup_id(manifest, at)?);
+        let (dir, name, keys) = (dir.display(), &manifest.keyspace, state.keys());
+        out::line(format_args!("{dir}: whole; {keys} keys of keyspace {name} at position {at}"));
         reachable(&state, keyspace, &names)?;
-        let contract = args.contract.as_ref().unwrap_or(&manifest.contract);
-        let id = backup_id(manifest, at)?;
-        if nth == 0 {
-            sealed = match target.prepare(keyspace, &names, contract)? {
-                Found::Closed => true,
-                Found::Default => false,
-                // An earlier run has come this far, and perhaps not to the next keyspace.
-                Found::Open if several && target.holds(keyspace, id)? => break,
-                Found::Open => return Err(format!("keyspace {keyspace} exists already")),
-            };
-        } else if sealed && !target.is_being_restored(keyspace)? {
-            return Err(format!("keyspace {keyspace} was opened or dropped meanwhile"));
-        }
-        // By its place: a partition that was split off has a number of its own, and a new keyspace counts them through.
-        let name = target.fits(keyspace, (&manifest.contract, parts.len()), nth)?;
-        changed |= target.load((&name, sealed), id, state)?;
-        (all, last) = (all + keys, at);
+        wanted.push(Wanted { id, at, keys });
+        // Several are made twice, since only one is to be in memory.
+        only = (parts.len() == 1).then_some(state);
     }
-    if sealed {
-        target.until_done(&[b"ATOLL", b"RESTORE", b"OPEN", keyspace.as_bytes()])?;
-    } else if !changed {
+    let mut target = Target::connect(args, keyspace)?;
+    if !target.close(&contract, &wanted)? {
+        if !several && keyspace != "default" {
+            return Err(format!("keyspace {keyspace} exists already"));
+        }
         out::line(format_args!("keyspace {keyspace} was restored from this before: left as it is"));
         return Ok(());
     }
+    for (nth, part) in parts.iter().enumerate() {
+        let Wanted { id, at, .. } = wanted[nth];
+        let state = only.take().map_or_else(|| state(part, at), Ok)?;
+        // By its place: a partition that was split off has a number of its own, and a new keyspace counts them through.
+        let name = target.partitions(before)?.swap_remove(nth);
+        target.fill(&name, id, state)?;
+    }
+    target.partitions(before)?;
+    target.open()?;
+    let all: u64 = wanted.iter().map(|it| it.keys).sum();
     let place = match parts.len() {
-        1 => format!("as of position {last}"),
+        1 => format!("as of position {}", wanted[0].at),
         count if moment::of(&parts[0].0)?.is_some() => {
             format!("with {count} partitions as of one moment")
         }
@@ -124,6 +122,48 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     };
     out::line(format_args!("keyspace {keyspace} is restored {place}: {all} keys"));
     Ok(())
+}
+
+/// The clauses by which it is declared. It stays cut as it was, since each partition is filled by itself.
+fn contract(args: &Restore, manifest: &Manifest) -> Result<String, Failure> {
+    let clauses = match &args.contract {
+        None => return Ok(manifest.contract.clone()),
+        Some(own)
+            if own
+                .split_whitespace()
+                .any(|it| ["PARTITION", "PARTITIONS"].contains(&&*it.to_uppercase())) =>
+        {
+            own.clone()
+        }
+        Some(own) => format!("{own} {}", cut_of(&manifest.contract)),
+    };
+    is_cut_alike(&manifest.contract, (manifest.whose(), &spelt_out(&clauses)?))?;
+    Ok(clauses)
+}
+
+fn parse(clauses: &str, members: u16) -> Result<Contract, Failure> {
+    let words: Vec<&str> = clauses.split_whitespace().collect();
+    node::contract::parse(&words, members).map_err(|e| format!("`{clauses}`: {e}"))
+}
+
+/// With all that goes without saying, in a cluster of many nodes.
+fn spelt_out(clauses: &str) -> Result<String, Failure> {
+    parse(clauses, u16::MAX).map(|it| it.to_string())
+}
+
+/// Whether these clauses may have declared that contract.
+fn means(clauses: &str, contract: &str) -> bool {
+    parse(contract, u16::MAX).is_ok_and(|it| parse(clauses, it.replication.replicas()) == Ok(it))
+}
+
+fn is_cut_alike(clauses: &str, (name, contract): (&str, &str)) -> Result<(), Failure> {
+    let before = spelt_out(clauses)?;
+    let (before, now) = (cut_of(&before), cut_of(contract));
+    if before == now {
+        Ok(())
+    } else {
+        Err(format!("the backup has `{before}`, keyspace {name} `{now}`"))
+    }
 }
 
 /// Names what is being restored: pieces of two backups, or of two positions, are never mixed.
@@ -150,162 +190,5 @@ fn reachable(state: &Replay, name: &str, names: &[String]) -> Result<(), Failure
             "{count} keys of the backup would be unreachable: `{key}` belongs to keyspace {other}, which this \
              cluster has"
         )),
-    }
-}
-
-/// What there is of a keyspace in the cluster.
-enum Found {
-    /// To be filled, and opened afterwards.
-    Closed,
-    /// Every cluster has it: it is filled while it is empty.
-    Default,
-    Open,
-}
-
-/// The cluster, through one node.
-struct Target<'a> {
-    addr: &'a str,
-    password: Option<&'a str>,
-    client: Client,
-}
-
-impl Target<'_> {
-    /// The name of the `nth` partition. Refuses those that would hold keys of others: they must be cut as they were,
-    /// and all be here.
-    fn fits(
-        &mut self,
-        name: &str,
-        (before, count): (&str, usize),
-        nth: usize,
-    ) -> Result<String, Failure> {
-        let (cut, mut now) = (cut_of(before), partitions(&mut self.client, name)?);
-        if now.cut != cut {
-            return Err(format!("the backup has `{cut}`, keyspace {name} `{}`", now.cut));
-        }
-        let expected = now.names.len();
-        if count != expected {
-            return Err(format!("keyspace {name} has {expected} partitions, the backup {count}"));
-        }
-        Ok(now.names.swap_remove(nth))
-    }
-
-    /// Sees to it that there is such a keyspace.
-    fn prepare(&mut self, name: &str, names: &[String], contract: &str) -> Result<Found, Failure> {
-        if !names.iter().any(|known| known == name) && name != "default" {
-            let mut words = vec!["ATOLL", "RESTORE", "CREATE", name];
-            words.extend(contract.split_whitespace());
-            match self.client.ask(&words) {
-                Err(why) if why.contains("exists already") => {} // It is not listed while it is being declared.
-                created => return created.map(|_| Found::Closed),
-            }
-        }
-        if self.is_being_restored(name)? {
-            out::line(format_args!("keyspace {name} is being restored already: going on"));
-            return Ok(Found::Closed);
-        }
-        if name != "default" {
-            return Ok(Found::Open);
-        }
-        let own = contract_of(&mut self.client, name)?;
-        if (table_of(contract), table_of(&own)) == ("disk", "memory") {
-            return Err(format!(
-                "keyspace default keeps its contract, `{own}`: found the cluster with `TABLE disk`; or, if it \
-                 fits, restore its folder alone with --contract 'TABLE memory'"
-            ));
-        }
-        if own != contract {
-            out::line(format_args!("keyspace default keeps its contract, `{own}`"));
-        }
-        Ok(Found::Default)
-    }
-
-    /// Whether the keyspace was restored from the backup whose first partition has this id.
-    fn holds(&mut self, name: &str, backup: u64) -> Result<bool, Failure> {
-        let first = partitions(&mut self.client, name)?.names.swap_remove(0);
-        // One over quorums does not know the question.
-        let status = self.until_done(&[b"ATOLL", b"RESTORE", b"STATUS", first.as_bytes()]);
-        Ok(status.and_then(|status| status.number("backup")) == Ok(backup))
-    }
-
-    /// A restore that was cut off early has left a declaration: what for shows only once that is through.
-    fn is_being_restored(&mut self, name: &str) -> Result<bool, Failure> {
-        let since = Instant::now();
-        while since.elapsed() < PATIENCE {
-            let shown = self.client.fields(&[b"KEYSPACE", b"SHOW", name.as_bytes()])?;
-            let state = shown.text("state")?;
-            if state != "being declared" {
-                return Ok(state == "being restored");
-            }
-            std::thread::sleep(PAUSE);
-        }
-        Err(format!("keyspace {name} is still being declared: try again when it is"))
-    }
-
-    /// Gives the keyspace the pieces that it has not; false if it had all.
-    fn load(
-        &mut self,
-        (name, sealed): (&str, bool),
-        backup: u64,
-        state: Replay,
-    ) -> Result<bool, Failure> {
-        let status = [b"ATOLL", b"RESTORE".as_slice(), b"STATUS", name.as_bytes()];
-        let status = self.until_done(&status)?;
-        let mine = status.number("backup")? == backup;
-        let held = status.number("keys")?;
-        if status.number("whole")? == 1 && held > 0 {
-            let way =
-                if sealed { "of another restore: KEYSPACE DROP makes room" } else { "already" };
-            let other = format!("keyspace {name} holds {held} keys {way}");
-            return if mine { Ok(false) } else { Err(other) };
-        }
-        let goes_on = mine && status.number("whole")? == 0;
-        let next = if goes_on { status.number("next")? } else { 0 };
-        let id = backup.to_string();
-        let time = state.time().0.to_string();
-        let words = |what: &'static str| ["ATOLL", "RESTORE", what, name, &id].map(str::as_bytes);
-        let mut progress = Progress::new(format!("keyspace {name}"));
-        let (mut chunks, mut bytes) = (0_u64, 0_u64);
-        for chunk in state.chunks(CHUNK) {
-            bytes += chunk.len() as u64;
-            if chunks >= next {
-                let seq = chunks.to_string();
-                let mut line = words("CHUNK").to_vec();
-                line.extend([seq.as_bytes(), time.as_bytes()]);
-                line.extend(chunk.chunks(PART));
-                self.until_done(&line)?;
-                progress.saw(bytes);
-            }
-            chunks += 1;
-        }
-        let count = chunks.to_string();
-        self.until_done(&[&words("WHOLE")[..], &[count.as_bytes()]].concat())?;
-        Ok(true)
-    }
-
-    /// Asks until it is done: every piece may be said twice, so whatever became of the first time is no matter.
-    fn until_done(&mut self, words: &[&[u8]]) -> Result<crate::client::Fields, Failure> {
-        let until = Instant::now() + PATIENCE;
-        loop {
-            let why = match self.client.answer(words) {
-                Ok(Reply::Error(text)) => {
-                    let later = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
-                    if !later.iter().any(|word| text.starts_with(word)) {
-                        return Err(text);
-                    }
-                    text
-                }
-                Ok(reply) => return Ok(crate::client::Fields::of(reply)),
-                Err(lost) => {
-                    if let Ok(client) = Client::connect(self.addr, self.password) {
-                        self.client = client;
-                    }
-                    lost
-                }
-            };
-            if Instant::now() > until {
-                return Err(format!("{why}; run it again to go on where it was"));
-            }
-            std::thread::sleep(PAUSE);
-        }
     }
 }

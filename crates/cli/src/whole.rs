@@ -15,7 +15,7 @@ pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     if std::fs::metadata(path).is_ok_and(|there| !there.is_file() && !there.is_dir()) {
         return std::fs::write(path, bytes).map_err(failed);
     }
-    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let dir = parent_of(path);
     std::fs::create_dir_all(dir).map_err(failed)?;
     named(dir).and_then(|file| persist(file, path, bytes)).map_err(failed)
 }
@@ -26,8 +26,8 @@ pub(crate) fn write_folder<T>(
     fill: impl FnOnce(&Path) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
-    let parent = dir.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    std::fs::create_dir_all(parent).map_err(failed)?;
+    let parent = parent_of(dir);
+    make_folder(parent)?;
     let mut builder = tempfile::Builder::new();
     #[cfg(unix)]
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o777));
@@ -42,7 +42,7 @@ pub(crate) fn write_folder<T>(
 
 /// The same for a secret: nobody but the owner may read it.
 pub(crate) fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
-    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let dir = parent_of(path);
     let written = tempfile::NamedTempFile::new_in(dir).and_then(|file| persist(file, path, bytes));
     written.map_err(|error| format!("{}: {error}", path.display()))
 }
@@ -52,6 +52,18 @@ fn persist(mut file: tempfile::NamedTempFile, path: &Path, bytes: &[u8]) -> std:
     file.as_file().sync_all()?;
     file.persist(path).map_err(|error| error.error)?;
     Ok(())
+}
+
+fn parent_of(path: &Path) -> &Path {
+    path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Makes a folder and those above it, so that they stay if the power goes.
+pub(crate) fn make_folder(dir: &Path) -> Result<(), Failure> {
+    let new: Vec<&Path> =
+        dir.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.exists()).collect();
+    std::fs::create_dir_all(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+    new.into_iter().try_for_each(|it| sync_folder(parent_of(it)))
 }
 
 /// What was renamed into a folder, or out of it, stays so if the power goes.

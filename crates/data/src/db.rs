@@ -204,9 +204,9 @@ impl Db {
         self.max_value = max_value;
     }
 
-    /// Keys that begin with `name:` live elsewhere: scripts may not touch them.
-    pub fn set_foreign(&mut self, name: &str) {
-        self.foreign.insert(name.into());
+    /// Whether keys that begin with `name:` live elsewhere, so that scripts may not touch them.
+    pub fn set_foreign(&mut self, name: &str, is: bool) {
+        _ = if is { self.foreign.insert(name.into()) } else { self.foreign.remove(name) };
     }
 
     pub(crate) fn is_foreign(&self, name: &str) -> bool {

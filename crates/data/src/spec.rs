@@ -162,10 +162,10 @@ impl Spec {
     /// The name by which rights speak of it: `sort` of `sort_near` and `sort_tag`, which do no less.
     pub fn public_name(&self) -> &'static str {
         match self.name {
-            "eval_near" | "eval_tag" => "eval",
-            "eval_near_ro" | "eval_tag_ro" => "eval_ro",
-            "sort_near" | "sort_tag" => "sort",
-            "sort_near_ro" | "sort_tag_ro" => "sort_ro",
+            "eval_near" | "eval_tag" | "eval_tag_own" => "eval",
+            "eval_near_ro" | "eval_tag_ro" | "eval_tag_own_ro" => "eval_ro",
+            "sort_near" | "sort_tag" | "sort_tag_own" => "sort",
+            "sort_near_ro" | "sort_tag_ro" | "sort_tag_own_ro" => "sort_ro",
             "etcd_del" => "etcd",
             name => name,
         }

@@ -95,6 +95,9 @@ impl Leaderless {
         (ticket, key, alone): (u64, &Bytes, bool),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
+        if self.config.staleness.is_some() && !self.config.owns() {
+            return Err(Ignored::NotAnOwner); // Who takes it for an owner still would count it as up to date.
+        }
         self.answer(now, from, (ticket, &place(key), alone), out);
         Ok(())
     }

@@ -119,12 +119,12 @@ impl Leaderless {
         let (me, ticket) = (self.config.id, self.ticket());
         let mut rest = self.config.keepers();
         rest.remove(me);
-        // One that was an other lately may still hold hints as well.
+        // One that was an other lately may still hold hints as well, and so may this one.
         let all: NodeSet = rest.iter().chain(self.config.others.iter()).collect();
         let guests = core::mem::take(&mut self.guests);
         let sweep = &mut self.sweep;
         (sweep.news, sweep.ticket) = (false, ticket);
-        sweep.found = Some(Whole::default());
+        sweep.found = (self.hints.len() == 0).then(Whole::default);
         sweep.rest = rest.iter().chain(guests.iter()).collect();
         self.rng.shuffle(&mut sweep.rest);
         sweep.waiting = all;

@@ -6,7 +6,10 @@
 //! longer leads, or nobody has asked for the next chunk for a while, the view is dropped, and the next step
 //! is an error: a backup is of one state or none.
 //! A `Begin` that is sent again may freeze a view of that name at the next leader, too, and either answer may come
-//! first: so each says which `view` it is of, and the asker compares.
+//! first: so each says which `view` it is of, and the node that has asked compares.
+//!
+//! A group whose keys are changing hands has more or fewer than its own. A gateway that knows of it asks for no state
+//! or position; one that does not is refused, since the group was closed to its epoch first (`crate::reshard`).
 //!
 //! Entries are the same wherever they are committed, so adding them to a backup may go on across leaders. That they
 //! continue that very backup, and not the log of another cluster with the same name and numbers, is seen from
@@ -14,7 +17,7 @@
 
 use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Operation, Outcome};
-use crate::snapshot::Claimant;
+use crate::snapshot::{Claimant, Purpose, View};
 use crate::state::{Node, Timer};
 use core::hash::Hasher;
 use protocol::Effects;
@@ -73,6 +76,13 @@ wire_enum!(Export, version 1 {
     4 => Log { after, upto },
     5 => Hold { millis },
 });
+
+impl Export {
+    /// Whether it is about a view that was frozen before, whatever has become of the group since.
+    pub(crate) fn is_of_a_view(&self) -> bool {
+        matches!(self, Export::Chunk { .. } | Export::End { .. })
+    }
+}
 
 /// What backups want of a replica's log, which they get from memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,8 +145,9 @@ fn rows<const N: usize>(rows: [(&str, Reply); N]) -> Reply {
     Reply::Map(rows.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
 }
 
-fn view_row(node: NodeId, index: u64) -> (&'static str, Reply) {
-    ("view", Reply::bulk(format!("{node}.{index}")))
+fn view_row(node: NodeId, view: &View) -> (&'static str, Reply) {
+    let Purpose::Backup { since, .. } = view.purpose else { unreachable!("it serves a backup") };
+    ("view", Reply::bulk(format!("{node}.{}.{}", view.mark.index, since.0)))
 }
 
 impl Node {
@@ -179,7 +190,7 @@ impl Node {
             ));
         }
         if !again {
-            self.freeze_for(id, backup);
+            self.freeze_for(now, id, backup);
         }
         self.timers.set(Timer::Backup(id), Some(now.mono + BACKUP_IDLE));
         let group = &self.groups[&id];
@@ -205,7 +216,7 @@ impl Node {
             ("keys", Reply::int(count)),
             ("bytes", Reply::int(group.machine.bytes())),
             ("chunk", Reply::Bulk(header)),
-            view_row(self.identity.node, mark.index),
+            view_row(self.identity.node, view),
         ]))
     }
 
@@ -230,7 +241,7 @@ impl Node {
         let view = group.view.as_mut().filter(|view| view.serves(backup)).ok_or_else(|| {
             refused("its view is gone: the leader changed, or nobody asked for it for too long")
         })?;
-        let of = view_row(self.identity.node, view.mark.index);
+        let of = view_row(self.identity.node, view);
         view.pace(now, group.raft.log_bytes(), &self.config);
         let given = view.give(&mut group.machine, seq);
         if given.is_none() && view.is_being_read() {
@@ -258,8 +269,9 @@ impl Node {
 
     fn export_log(&self, id: GroupId, after: Place, upto: u64) -> Result<Reply, Reply> {
         let group = self.groups.get(&id).ok_or_else(|| refused("no replica here"))?;
-        if group.machine.keys().is_none() {
-            return Err(refused("the catalog is no keyspace"));
+        let keys = group.machine.keys().ok_or_else(|| refused("the catalog is no keyspace"))?;
+        if keys.is_partial(self.config.planted) {
+            return Err(crate::restore::partial());
         }
         let applied = group.machine.applied();
         let upto = if upto == 0 { applied } else { upto.min(applied) };
@@ -310,7 +322,7 @@ impl Node {
     /// Drops the view of a backup: of this one, or of whichever there is.
     pub(crate) fn drop_view(&mut self, id: GroupId, backup: Option<u64>) {
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let wanted = |view: &crate::snapshot::View| match backup {
+        let wanted = |view: &View| match backup {
             Some(backup) => view.serves(backup),
             None => view.is_backup(),
         };

@@ -160,10 +160,8 @@ impl Catalog {
                 self.epoch += u64::from(self.pure.remove(&name));
                 Changed::Decided
             }
-            Change::Open { name } => {
-                self.epoch += u64::from(self.sealed.remove(&name));
-                Changed::Decided
-            }
+            Change::Seal { .. } => self.seal_default(),
+            Change::Open { name } => self.open(&name),
             Change::Raise { level } => {
                 self.level = self.level.max(level);
                 Changed::Decided
@@ -186,7 +184,8 @@ impl Catalog {
                 Changed::Decided
             }
             Change::Alter { name, contract } => self.alter(&name, &contract, None),
-            Change::AlterWithout { name, contract, silent } => {
+            Change::AlterWithout { name, contract, silent }
+            | Change::AlterAt { name, contract, silent, .. } => {
                 self.alter(&name, &contract, Some(&silent))
             }
             Change::Recall { name } => self.recall_move(&name),
@@ -203,10 +202,23 @@ impl Catalog {
             Change::CopyAnew { name, epoch } => self.copy_anew(&name, epoch),
             Change::Nodes(change) => self.change_nodes(change),
             Change::Users { users } => self.change_users(users),
+            Change::Amend { name, user, .. } => self.change_users(vec![(name, Some(*user))]),
             Change::Settings { settings } => self.change_settings(settings),
             Change::Libraries { libraries, only, replace } => {
                 self.change_libraries(libraries, (only, replace))
             }
+        }
+    }
+
+    /// Whether a change rests on what is no longer so: its gateway makes it anew, once it knows better.
+    pub(crate) fn has_overtaken(&self, change: &Change) -> bool {
+        match change {
+            Change::Seal { epoch } => *epoch != self.epoch,
+            Change::AlterAt { name, epoch, .. } => {
+                self.get(name).is_some_and(|it| it.epoch != *epoch)
+            }
+            Change::Amend { name, before, .. } => self.user(name) != before.as_deref(),
+            _ => false,
         }
     }
 

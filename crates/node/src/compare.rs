@@ -337,7 +337,7 @@ impl Node {
                 let export = Export::Chunk { backup, seq: rebuild.seq };
                 self.rebuild_request(now, id, export, out);
             }
-            None if is_put_off(outcome) => {
+            None if is_put_off(outcome) || matches!(outcome, Outcome::Stale(_)) => {
                 self.give_up_rebuild(id, out);
                 self.timers.set(Timer::Rebuild(id), Some(now.mono + self.config.election.0));
             }
@@ -415,6 +415,7 @@ impl Node {
         (group.compared.quarantined, group.compared.is_revised) = (false, false);
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
+        self.lose_track(Some(id));
         self.weigh(id);
         self.apply(now, id, out);
         if id == CATALOG_GROUP {
@@ -480,9 +481,7 @@ fn is_put_off(outcome: &Outcome) -> bool {
 
 /// The chunk in an answer, whether it was the last, and of which view.
 fn piece(reply: &Reply) -> Option<(&[u8], bool, Option<&Reply>)> {
-    let Reply::Map(rows) = reply else { return None };
-    let row =
-        |name: &str| rows.iter().find(|(key, _)| *key == Reply::bulk(name)).map(|(_, value)| value);
+    let row = |name| reply.field(name);
     let Some(Reply::Bulk(chunk)) = row("chunk") else { return None };
     let last = row("last") == Some(&Reply::Int(1)) || row("keys") == Some(&Reply::Int(0));
     Some((chunk, last, row("view")))

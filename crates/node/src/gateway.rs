@@ -169,8 +169,10 @@ pub(crate) struct Conn {
     pub(crate) numbers: crate::quorum::Numbers,
     /// What its replies rest on, if it wants to know.
     pub(crate) evidence: Option<crate::evidence::Evidence>,
-    /// The backup it makes, until it closes: the group, and the name of the view there.
-    pub(crate) backup: Option<(GroupId, u64)>,
+    /// The backup it makes, until it closes.
+    pub(crate) backup: Option<backup::Begun>,
+    /// The catalog did not answer: what is shown next may be out of date.
+    pub(crate) is_unconfirmed: bool,
     /// What it wants to hear of what it has read.
     pub(crate) tracking: Option<tracking::Tracking>,
     /// The channels it listens to.

@@ -322,9 +322,6 @@ impl Node {
             if group.raft.is_leading() {
                 group.heat.note(now, &proposal.body.operation, true);
             }
-            if proposal.body.operation.is_about_users() {
-                self.gateway.users_changed = entry.index;
-            }
             let news = group.machine.take_news();
             group.applied_term = entry.term;
             applied = true;
@@ -333,11 +330,16 @@ impl Node {
             if let Some(Asker { node, life, number }) = asker {
                 group.forwarded.remove(&(node, life, number));
             }
-            let author = asker.and_then(|asker| self.author(id, asker));
+            // What those do whom it has woken is not its own.
+            let author = asker.and_then(|asker| self.author(id, asker)).filter(|_| news.is_empty());
             for (asker, outcome) in asker.map(|asker| (asker, outcome)).into_iter().chain(news) {
                 self.answer_write(now, id, asker, outcome, out);
             }
             self.happened(id, author, heard, out); // Behind the answers, as Redis tells it.
+            if proposal.body.operation.is_about_users() {
+                self.gateway.users_changed = entry.index;
+                self.follow_users(out); // The next entry may make another of that name.
+            }
             if asked {
                 self.sum_if_due(id, out);
             }

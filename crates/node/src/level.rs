@@ -29,6 +29,9 @@
 //! | 13 | a damaged keyspace is dropped amid a move |
 //! | 14 | the log says how far a table in memory has applied it |
 //! | 15 | reads do not wait for the syncs of other writes; a planned move lapses when the register changes |
+//! | 16 | `default` is closed while it is restored; fences of keyspaces that are gone are lifted; `EVAL_TAG_OWN`; |
+//! | | users and contracts change only from what the gateway knew; no split into fewer replicas; |
+//! | | several owners of a partition leave |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -43,7 +46,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 15;
+pub const LEVEL: u16 = 16;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -153,10 +156,22 @@ pub(crate) const APPLIED_IN_MEMORY: u16 = 14;
 pub(crate) const DISKLESS_READS: u16 = 15;
 /// And moves that lapse with their reason.
 pub(crate) const AS_PLANNED: u16 = 15;
+/// And fences that are lifted.
+pub(crate) const LIFT: u16 = 16;
+/// And `EVAL_TAG_OWN` and its kind.
+pub(crate) const OWN_TAGS: u16 = 16;
+/// And changes of a user or contract that say what it was.
+pub(crate) const AMEND: u16 = 16;
+/// And splits that wait for enough nodes.
+pub(crate) const FULL_SPLITS: u16 = 16;
+/// And owners that leave one after the other.
+pub(crate) const IN_TURNS: u16 = 16;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
 pub(crate) const RESTORE: (u16, &str) = (1, "ATOLL RESTORE");
+/// And `default` is closed for it.
+pub(crate) const SEAL: (u16, &str) = (16, "a restore of keyspace default");
 
 /// Whether a node without levels could not read the packet, and would close the link.
 pub(crate) fn is_news(packet: &Packet) -> bool {

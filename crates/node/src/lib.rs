@@ -141,7 +141,7 @@ pub use open::{Engine, OpenError, Opened, open, start};
 pub use proposal::{Body, Item, Operation, Outcome, Proposal, Session};
 pub use quorum::{Given, Piece, Question};
 pub use recover::Start;
-pub use replay::{Replay, ReplayError, keys_in};
+pub use replay::{Replay, ReplayError, keys_in, no_keys};
 pub use resize::Sizes;
 pub use restore::{Load, Loading};
 pub use salvage::{Loss, Salvage, Salvaged};

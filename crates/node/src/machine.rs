@@ -19,7 +19,7 @@ mod replies;
 mod slices;
 mod waiters;
 
-pub(crate) use fences::{CLOSED, Fences};
+pub(crate) use fences::{CLOSED, Fences, LIFTED};
 use rehearsal::Stage;
 use replies::{Replies, memorable};
 pub(crate) use waiters::Waiters;
@@ -249,6 +249,11 @@ impl Machine {
                 keys.fence(name, *epoch);
                 Outcome::Done(vec![Reply::ok()])
             }
+            (State::Catalog(catalog), Operation::Catalog(change))
+                if catalog.has_overtaken(change) =>
+            {
+                Outcome::Stale(catalog.epoch)
+            }
             (State::Catalog(catalog), Operation::Catalog(change)) => {
                 Outcome::Done(vec![changed(&catalog.change(Change::clone(change)))])
             }
@@ -269,7 +274,7 @@ impl Machine {
     }
 
     /// The epoch from which one of the keys belongs elsewhere, if the request was routed by an older one.
-    fn stale(&self, body: &Body) -> Option<u64> {
+    pub(crate) fn stale(&self, body: &Body) -> Option<u64> {
         let keys = self.keys()?;
         if !keys.fences.any_later(body.epoch) || self.planted.is(Mutant::ServeStale) {
             return None;
@@ -293,6 +298,16 @@ impl Machine {
         }
     }
 
+    /// The same of the keyspace that KEYS or SCAN name. For reads alone: older releases apply entries without it.
+    fn stale_pattern(&self, body: &Body) -> Option<u64> {
+        let fences = Some(&self.keys()?.fences).filter(|it| it.any_later(body.epoch))?;
+        let mut commands = body.operation.batch()?.0.iter().flat_map(|item| item.commands());
+        commands.find_map(|args| {
+            let name = crate::gateway::named_by_pattern(data::lookup(args.name())?, args)?;
+            fences.later(body.epoch, name)
+        })
+    }
+
     /// Answers a confirmed read from the state as it is. `wall` is the leader's clock: a key that is due by it
     /// but not yet by the group's time has its expiry committed first. `level` is the feature level in force.
     /// `shortfalls` is how often it has been [`NotYet::Short`].
@@ -304,7 +319,7 @@ impl Machine {
         body: &Body,
         shortfalls: u8,
     ) -> Result<Outcome, NotYet> {
-        if let Some(epoch) = self.stale(body) {
+        if let Some(epoch) = self.stale(body).or_else(|| self.stale_pattern(body)) {
             return Ok(Outcome::Stale(epoch));
         }
         let now_ms = self.time.max(wall).millis();
@@ -376,7 +391,7 @@ impl Machine {
     }
 
     /// As [`Machine::digest`], at a cost that does not grow with the keys.
-    pub(crate) fn sum(&self) -> u64 {
+    pub fn sum(&self) -> u64 {
         self.digest_with(Db::sum)
     }
 

@@ -127,9 +127,15 @@ impl Node {
         );
     }
 
-    /// How many nodes may hold replicas of keyspaces.
+    /// How many nodes may hold replicas of keyspaces. One that is being replaced counts until its heir does: what is
+    /// declared meanwhile must not have fewer replicas for good.
     pub(crate) fn holders(&self) -> u16 {
-        let members = self.cluster.nodes.iter().filter(|(_, it)| it.standing == Standing::Member);
+        let is_invited =
+            |heir| self.cluster.nodes.get(heir).is_some_and(|it| it.standing == Standing::Invited);
+        let members = self.cluster.nodes.iter().filter(|(_, it)| match it.standing {
+            Standing::Leaving { heir } => heir.is_some_and(is_invited),
+            standing => standing == Standing::Member,
+        });
         u16::try_from(members.count()).unwrap_or(u16::MAX)
     }
 
@@ -146,8 +152,7 @@ impl Node {
             return self.timers.set(Timer::Nodes, Some(again));
         }
         let (next, done) = self.next_members(now);
-        let register = self.catalog().register();
-        let restful = register.leaving().next().is_none() && !register.is_balancing();
+        let restful = self.catalog().register().is_restful();
         let leading = self.groups[&CATALOG_GROUP].raft.is_leading();
         let steward = leading && (!restful || self.config.replace_after.is_some());
         self.timers.set(Timer::Nodes, (!done || steward).then_some(again));
@@ -175,7 +180,8 @@ impl Node {
     fn next_change(&self, now: Now) -> Option<Change> {
         let catalog = self.catalog();
         let up = |node| node == self.identity.node || self.answers(now, node);
-        if let Some(partition) = catalog.stalled(&up) {
+        // Unless others wait for it: it may be an operator's, for more replicas.
+        if let Some(partition) = catalog.stalled(&up).filter(|_| !catalog.register().is_restful()) {
             return Some(Change::Recall { name: partition.name.clone() });
         }
         if catalog.register().iter().any(|(node, it)| it.disk.is_none() && up(node)) {

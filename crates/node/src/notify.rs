@@ -88,9 +88,13 @@ impl Node {
     }
 
     /// Publishes what happened to keys of a group.
-    fn notify(&mut self, id: GroupId, events: Vec<Event>, out: &mut Effects<Node>) {
+    fn notify(&mut self, id: GroupId, mut events: Vec<Event>, out: &mut Effects<Node>) {
         let classes = self.gateway.notified;
-        let events = events.into_iter().filter(|event| classes.has(event.class));
+        // A copy expires too, and perhaps before its key.
+        let is_copy = |key: &[u8]| {
+            self.catalog().served_by(id).is_some_and(|(it, _)| it.partition_of(key).group != id)
+        };
+        events.retain(|it| classes.has(it.class) && !(it.name == "expired" && is_copy(&it.key)));
         let name = self.catalog().partition(id).map_or("", |partition| &partition.name);
         // Keys of named keyspaces are written and read as keys of the first database.
         let number = name.split('/').next().and_then(|name| name.strip_prefix("db"));

@@ -295,6 +295,7 @@ impl Node {
             }
         }
         self.miss_the_dead(now, out);
+        self.miss_followers(now, out);
         self.renew_detours(now, out);
         self.dismiss_absent(now, out);
         self.vouch(now, out);
@@ -308,6 +309,27 @@ impl Node {
             |node: &NodeId| self.is_dead(*node) && !self.alive.is_heard(now, *node, self.lately());
         for node in heard.filter(is_due).collect::<Vec<_>>() {
             self.given_up(now, node, out);
+        }
+    }
+
+    /// A quiet leader that is cut off harms nobody but clients who wait to hear of changes: for them it wakes, and
+    /// finds out.
+    fn miss_followers(&mut self, now: Now, out: &mut Effects<Node>) {
+        if !self.tracks_any() {
+            return;
+        }
+        let me = self.identity.node;
+        let is_heard = |node| node == me || self.alive.is_heard(now, node, self.lately());
+        let missed = |id: GroupId| {
+            let group =
+                Some(&self.groups[&id]).filter(|it| it.raft.is_quiet() && self.is_tracked(id))?;
+            let members = group.info.keyspace.members.iter().copied();
+            let (heard, silent): (Vec<_>, Vec<_>) = members.partition(|(_, node)| is_heard(*node));
+            let leads = group.raft.configuration().reached(&heard.iter().map(|it| it.0).collect());
+            (!leads).then(|| silent.into_iter().map(move |(peer, _)| (id, peer)))
+        };
+        for (id, peer) in self.census.led_by(me).filter_map(missed).flatten().collect::<Vec<_>>() {
+            self.drive(now, id, Input::Request(Request::PeerDown { peer }), out);
         }
     }
 

@@ -235,7 +235,7 @@ pub enum Operation {
 impl Operation {
     /// Whether it changes who may do what.
     pub(crate) fn is_about_users(&self) -> bool {
-        matches!(self, Operation::Catalog(change) if matches!(**change, Change::Users { .. }))
+        matches!(self, Operation::Catalog(change) if matches!(**change, Change::Users { .. } | Change::Amend { .. }))
     }
 
     /// As a leader proposes it that has no memory to spare.
@@ -257,7 +257,8 @@ impl Operation {
     pub(crate) fn is_a_clients(&self) -> bool {
         match self {
             Operation::Batch(_) | Operation::BatchFull(_) | Operation::Modified(_) => true,
-            Operation::Load(_) | Operation::Loaded | Operation::Export(_) => true,
+            Operation::Load(_) | Operation::Loaded => true,
+            Operation::Export(export) => !export.is_of_a_view(),
             Operation::Wait { .. } | Operation::Tally { .. } => true,
             Operation::Leave { .. } | Operation::Unblock { .. } | Operation::Lead { .. } => false,
             Operation::Survey { .. } | Operation::Names { .. } | Operation::Discard { .. } => false,

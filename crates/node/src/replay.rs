@@ -3,7 +3,7 @@
 
 use crate::backup::{Logged, logged};
 use crate::contract::TableKind;
-use crate::machine::Machine;
+use crate::machine::{CLOSED, Machine};
 use crate::proposal::Proposal;
 use core::fmt;
 use data::Db;
@@ -13,6 +13,11 @@ use wire::WireError;
 /// How many keys a chunk of a full state holds, if it can be read.
 pub fn keys_in(chunk: &[u8]) -> Result<u64, WireError> {
     data::entries(chunk)?.try_fold(0, |count, part| Ok(count + u64::from(!part?.goes_on)))
+}
+
+/// The chunk of a restore that brings no keys.
+pub fn no_keys() -> Vec<u8> {
+    Db::empty_chunk()
 }
 
 /// In memory, and refusing what such a table would.
@@ -135,14 +140,24 @@ impl Replay {
         self.machine.keys().map_or(0, |keys| keys.db.len() as u64)
     }
 
+    /// Whether it has only a part of the backup that it was being restored from.
+    pub fn is_partial(&self) -> bool {
+        self.machine.keys().is_some_and(|keys| keys.is_partial(Planted::NONE))
+    }
+
+    /// The epoch of the newest stage of a split, merge or restore that it took part in.
+    pub fn closed_since(&self) -> Option<u64> {
+        self.machine.keys()?.fences.later(0, CLOSED)
+    }
+
     /// The same as the replicas' at that entry, if their table is in memory.
     pub fn digest(&self) -> u64 {
         self.machine.digest()
     }
 
-    /// Whether it sums up to what a replica's state does, wherever that keeps its keys.
-    pub fn is_as(&self, replica: &Machine) -> bool {
-        self.machine.sum() == replica.sum()
+    /// The same as the replicas' at that entry, wherever they keep their keys.
+    pub fn sum(&self) -> u64 {
+        self.machine.sum()
     }
 
     /// Each key.

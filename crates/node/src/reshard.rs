@@ -32,8 +32,8 @@
 //! it draws for the attempt: if another leads, or it was restarted, the copy begins anew, and keys that were
 //! being handed over are served again meanwhile.
 //!
-//! **To give up** is to clear the new group instead of the old one. It needs both groups as everything here does; while
-//! one has no quorum the slice waits.
+//! **To give up** is to clear the new group instead of the old one. That of a split is not asked: it may be lost,
+//! and is deleted anyhow. All else needs both groups; while one has no quorum the slice waits.
 
 mod driver;
 
@@ -455,6 +455,7 @@ impl Node {
         let way = self.catalog().get(name).and_then(|keyspace| keyspace.reshard.as_ref());
         let Some((epoch, stage)) = way.map(|way| (way.epoch, way.stage)) else { return };
         let hasty = self.config.planted.is(Mutant::HandOverEarly);
+        let is_undone = self.catalog().undoes_split(name);
         let Some(progress) = self.gateway.reshards.get_mut(name) else { return };
         if progress.op != number {
             return; // Of an earlier attempt.
@@ -470,7 +471,7 @@ impl Node {
             let Some(next) = next else {
                 return; // Nothing is concluded from it, and the next leader asks again.
             };
-            progress.step = next;
+            progress.step = if is_undone { Step::Report } else { next };
             progress.answered = now.mono;
         }
         // What was not done is done anew.

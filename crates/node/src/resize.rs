@@ -69,11 +69,8 @@ pub(crate) struct Surveys {
 
 impl Survey {
     fn of(reply: &Reply) -> Option<Survey> {
-        let Reply::Map(rows) = reply else { return None };
-        let row = |name: &str| {
-            let is_it = |(key, _): &&(Reply, Reply)| matches!(key, Reply::Bulk(key) if **key == *name.as_bytes());
-            rows.iter().find(is_it).map(|(_, value)| value)
-        };
+        let Reply::Map(_) = reply else { return None };
+        let row = |name| reply.field(name);
         let number = |name| match row(name) {
             Some(Reply::Int(number)) => number.unsigned_abs(),
             _ => 0,

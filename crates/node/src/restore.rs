@@ -3,13 +3,15 @@
 //! The pieces are entries like any other, so every replica holds them, a snapshot in the middle keeps them, and
 //! a restore that was cut off goes on where it was. Until the last one is applied no command is executed: half
 //! of a state is never seen, whoever asks.
+//! Of several partitions none is served, split or moved before all are filled, since the catalog has the keyspace
+//! sealed; and each piece closes its group to gateways that have not heard of that.
 //!
 //! A restored keyspace begins a history of its own. Its keys count as written at the entries that brought them,
 //! since WATCH compares indexes of this log; sessions are not taken over, since they speak of gateways of another
 //! cluster, whose lives have nothing to do with the lives of the nodes that bear their numbers here. The time
 //! is: a key that had expired there does not come back here.
 
-use crate::machine::Keys;
+use crate::machine::{CLOSED, Keys, LIFTED};
 use crate::proposal::Outcome;
 use data::Part;
 use stdx::{Bytes, Mutant, Planted, WallClock};
@@ -28,6 +30,7 @@ pub enum Load {
         /// The time of the state it was made of.
         time: WallClock,
         /// The other keyspaces and their epochs, in the first one: keys with their prefixes do not belong here.
+        /// From level 16 on each has [`CLOSED`] too, with the epoch of the catalog by which its keys were checked.
         fences: Vec<(String, u64)>,
         /// As [`data::Db::chunk`] wrote them.
         bytes: Bytes,
@@ -72,6 +75,16 @@ fn unreadable(seq: u64, error: wire::WireError) -> Reply {
     refused(format_args!("chunk {seq}: {error}"))
 }
 
+/// Refuses a key with the prefix of another keyspace.
+pub(crate) fn reachable(part: &Part, is_foreign: impl Fn(&str) -> bool) -> Result<(), Reply> {
+    match crate::contract::keyspace_of(&part.key).filter(|name| is_foreign(name)) {
+        None => Ok(()),
+        Some(name) => Err(refused(format_args!(
+            "keys begin with `{name}:`, which is a keyspace of its own here: they would be unreachable"
+        ))),
+    }
+}
+
 impl Keys {
     /// Whether only a part of a backup is here.
     pub(crate) fn is_partial(&self, planted: Planted) -> bool {
@@ -98,8 +111,10 @@ impl Keys {
                 self.turn(*backup, *seq).and_then(|mine| {
                     if mine {
                         let read = data::entries(bytes).and_then(Iterator::collect);
-                        let parts = read.map_err(|error| unreadable(*seq, error))?;
+                        let parts: Vec<Part> = read.map_err(|error| unreadable(*seq, error))?;
                         fences.iter().for_each(|(name, epoch)| self.fence(name, *epoch));
+                        let closed = fences.iter().find(|(name, _)| name == CLOSED);
+                        self.admit(&parts, closed.map_or(0, |(_, epoch)| *epoch))?;
                         self.add(index, (*backup, *seq), parts)?;
                         *time = (*time).max(*then);
                     }
@@ -122,7 +137,8 @@ impl Keys {
 
     pub(crate) fn fence(&mut self, name: &str, epoch: u64) {
         self.fences.put(name, epoch);
-        self.db.set_foreign(name);
+        let prefix = name.trim_start_matches(LIFTED);
+        self.db.set_foreign(prefix, self.fences.stands(prefix));
         self.turn_away(name, epoch);
     }
 
@@ -148,19 +164,18 @@ impl Keys {
         }
     }
 
+    /// Fences up to the epoch that the gateway has `checked` by may be of keyspaces that were dropped or refused.
+    fn admit(&self, parts: &[Part], checked: u64) -> Result<(), Reply> {
+        let is_foreign = |name: &str| self.fences.later(checked, name).is_some();
+        parts.iter().try_for_each(|part| reachable(part, is_foreign))
+    }
+
     fn add(
         &mut self,
         index: u64,
         (backup, seq): (u64, u64),
         parts: Vec<Part>,
     ) -> Result<(), Reply> {
-        // A refused declaration leaves its fence too: then this is stricter than it need be.
-        let mut named = parts.iter().filter_map(|part| crate::contract::keyspace_of(&part.key));
-        if let Some(name) = named.find(|name| self.fences.has(name)) {
-            return Err(refused(format_args!(
-                "keys begin with `{name}:`, which is a keyspace of its own here: they would be unreachable"
-            )));
-        }
         // A chunk that cannot be added whole is never passed by: the restore stays unfinished.
         self.loading = Some(Loading { backup, next: seq, whole: false });
         self.waiters.end_all(&Outcome::Done(vec![partial()])); // What they wait for may come, and nobody serve them.

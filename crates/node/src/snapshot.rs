@@ -61,14 +61,14 @@ pub(crate) enum Purpose {
     Write { first: Position },
     /// A follower, and raft's name for the transfer.
     Send { to: NodeId, transfer: u64 },
-    /// A backup, under its asker's name for it.
-    Backup { backup: u64 },
+    /// A backup, under its asker's name for it; and since when, for a late retry may freeze another of that name.
+    Backup { backup: u64, since: Instant },
 }
 
 impl View {
     /// Whether it was frozen for this backup.
     pub(crate) fn serves(&self, backup: u64) -> bool {
-        self.purpose == Purpose::Backup { backup }
+        matches!(self.purpose, Purpose::Backup { backup: own, .. } if own == backup)
     }
 
     /// Whether it was frozen for any backup.
@@ -223,8 +223,8 @@ impl Node {
     }
 
     /// Freezes a view for a backup.
-    pub(crate) fn freeze_for(&mut self, id: GroupId, backup: u64) {
-        self.freeze(id, Purpose::Backup { backup });
+    pub(crate) fn freeze_for(&mut self, now: Now, id: GroupId, backup: u64) {
+        self.freeze(id, Purpose::Backup { backup, since: now.mono });
         if !self.config.planted.is(Mutant::TrimBehindBackup) {
             self.groups.get_mut(&id).expect("just frozen").backed_up = BackedUp::Copied;
         }

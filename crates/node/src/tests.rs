@@ -17,6 +17,7 @@ mod clients;
 mod cluster;
 mod commands;
 mod compare;
+mod crossings;
 mod deals;
 mod detours;
 mod disks;

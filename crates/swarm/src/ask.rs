@@ -44,6 +44,12 @@ impl Run<'_> {
         let instead = instead(&request.commands, &self.clients[client].watched);
         let instead = instead.or_else(|| crate::joins::said(&request.commands));
         let instead = instead.or_else(|| self.scan.said(&request.commands));
+        let planned = request
+            .commands
+            .first()
+            .filter(|it| request.client == crate::backups::ARCHIVIST && it.len() == 4);
+        let instead =
+            instead.or_else(|| Some(vec![self.archivist.said(planned?, &self.scan.there)]));
         self.send(client, request.db, instead.as_deref().unwrap_or(&request.commands));
     }
 
@@ -201,6 +207,7 @@ impl crate::judge::Seen {
             | Meaning::Lead
             | Meaning::Cut
             | Meaning::Scan
+            | Meaning::Archive
             | Meaning::Join => {
                 return None;
             }

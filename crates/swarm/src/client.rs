@@ -131,7 +131,7 @@ pub(crate) fn refusal(text: &str) -> Result<Refusal, String> {
         "CLUSTERDOWN" => Ok(Refusal::NoQuorum),
         "TRYAGAIN" => Ok(Refusal::Later),
         "UNKNOWN" => Ok(Refusal::Unknown),
-        "ERR" | "CROSSSLOT" | "EXECABORT" => Ok(Refusal::Invalid),
+        "ERR" | "GONE" | "CROSSSLOT" | "EXECABORT" => Ok(Refusal::Invalid),
         _ => Err(format!("an error of no known kind: {text}")),
     }
 }

@@ -173,6 +173,7 @@ impl Run<'_> {
                 self.counters.add("whole scans", u64::from(whole));
                 return Ok(());
             }
+            Meaning::Archive => return self.archived(reply),
             Meaning::Join => {
                 self.invited(reply);
                 return Ok(());

@@ -16,6 +16,7 @@
 //! | `moves` | what an operator asks: keyspaces that move to other nodes |
 //! | `joins` | the same: nodes that join and leave |
 //! | `cuts`, `scans` | the same: partitions that are split and joined; a SCAN beside it, and what it must meet |
+//! | `backups` | the same: backups and a restore, and what they must hold |
 //! | `meaning` | what that means to the model |
 //! | `describe` | messages between nodes in plain words |
 //! | `client` | a Redis client: RESP bytes out and in, and what each reply means |
@@ -42,6 +43,7 @@
 mod additions;
 mod appends;
 mod ask;
+mod backups;
 mod boot;
 mod bulk;
 mod client;

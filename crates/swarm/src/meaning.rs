@@ -36,6 +36,8 @@ pub(crate) enum Meaning {
     Cut,
     /// A step of SCAN.
     Scan,
+    /// A step of a backup or restore.
+    Archive,
     /// NODE JOIN.
     Join,
 }
@@ -130,6 +132,9 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
             Ok(Meaning::Cut)
         }
         3 if args.is(0, "ATOLL") && args.is(1, "REBUILD") => Ok(Meaning::Nothing),
+        3.. if args.is(0, "ATOLL") && (args.is(1, "BACKUP") || args.is(1, "RESTORE")) => {
+            Ok(Meaning::Archive)
+        }
         2.. if args.is(0, "SCAN") => Ok(Meaning::Scan),
         3 if args.is(0, "KEYSPACE") && args.is(1, "DROP") => {
             // Each of them has one key (`workload::keys`).

@@ -59,8 +59,9 @@ impl Run<'_> {
     /// A node that crashed amid a rebuild has left a view at its leader. That is dropped after 30 s, and whoever was
     /// refused meanwhile asks again within 10.
     fn patience(&self) -> Duration {
-        let rebuilds = self.counters.get("rebuilds begun") > 0;
-        PEACE + Duration::from_secs(if rebuilds { 40 } else { 0 })
+        let views = self.counters.get("rebuilds begun") > 0
+            || self.plan.clients().contains(&crate::backups::ARCHIVIST);
+        PEACE + Duration::from_secs(if views { 40 } else { 0 })
     }
 
     /// The nodes that did not stop for good: a majority, which must do without the others.

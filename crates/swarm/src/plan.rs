@@ -77,6 +77,9 @@ impl Plan {
         if options.rebuilds {
             requests.extend(rebuilds(&draw, prng.fork(9)));
         }
+        if options.backups {
+            requests.extend(crate::backups::backups(&draw, prng.fork(12)));
+        }
         requests.sort_by_key(|request| request.at);
         Plan { seed, setup: draw.setup, faults, requests }
     }

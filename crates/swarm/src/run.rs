@@ -1,5 +1,6 @@
 //! One plan: a cluster, its clients, its faults; then peace, and questions.
 
+use crate::backups::{ARCHIVIST, Archivist};
 use crate::boot::NodeBoot;
 use crate::client::{Client, Link};
 use crate::engines::Engines;
@@ -84,6 +85,7 @@ pub(crate) struct Run<'a> {
     /// The nodes that have found a flaw in their logs, and are not rid of it.
     pub(crate) vacating: BTreeSet<NodeId>,
     pub(crate) scan: Scan,
+    pub(crate) archivist: Archivist,
     /// The requests of the plan that were made.
     pub(crate) asked: Vec<usize>,
     /// Nodes that the cluster has struck out.
@@ -204,13 +206,14 @@ impl<'a> Run<'a> {
             clients: Vec::new(),
             deserted: Vec::new(),
             seen: Seen::default(),
-            watch: Watch::new(setup.witness),
+            watch: Watch::new(setup.witness, plan.clients().contains(&ARCHIVIST)),
             counters: Counters::default(),
             prng: Prng::new(plan.seed).fork(102),
             conns: 0,
             rot: Rot::default(),
             vacating: BTreeSet::new(),
             scan: Scan::default(),
+            archivist: Archivist::default(),
             engines: Engines::new(plan.seed, setup.node.planted),
             asked: Vec::new(),
             struck: BTreeSet::new(),

@@ -60,7 +60,7 @@ impl Run<'_> {
             }
             let is_same = has_all || replica.raft.term_at(applied) == Some(state.term());
             if state.index() == applied && is_same {
-                if !state.is_as(&replica.machine) {
+                if state.sum() != replica.machine.sum() {
                     return Err(format!("group {group} is not what it was at {applied}"));
                 }
                 self.counters.add("salvaged states compared", 1);

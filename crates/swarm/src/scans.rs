@@ -11,7 +11,7 @@ use wire::resp::{Args, Reply};
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     /// Keys that are there for good.
-    there: BTreeSet<Key>,
+    pub(crate) there: BTreeSet<Key>,
     /// Those of them that were when this scan began, and were not met yet.
     wanted: BTreeSet<Key>,
     /// Where it goes on; 0 before it begins.

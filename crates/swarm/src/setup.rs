@@ -165,6 +165,8 @@ pub struct Options {
     pub witness_replica: bool,
     /// Whether an operator has replicas rebuilt; never drawn.
     pub rebuilds: bool,
+    /// Whether one takes backups and restores them; never drawn.
+    pub backups: bool,
     /// Whether links carry little, beside what else goes wrong; never drawn.
     pub narrow: bool,
     /// Whether disks stall together, likewise.
@@ -192,6 +194,7 @@ impl Default for Options {
             partitions: None,
             witness_replica: false,
             rebuilds: false,
+            backups: false,
             narrow: false,
             stalls: false,
             pace: None,
@@ -223,6 +226,12 @@ impl Options {
     /// Or with disks that stall together.
     pub fn stalls(seed: u64) -> Options {
         Options { profile: None, stalls: true, ..Options::rot(seed) }
+    }
+
+    /// Or with backups; in every third world partitions change though members do not.
+    pub fn backups(seed: u64) -> Options {
+        let cuts = (seed % 3 < 2).then_some(true);
+        Options { profile: None, backups: true, cuts, ..Options::rot(seed) }
     }
 
     /// The same worlds, with logs that are scrubbed.

@@ -16,6 +16,8 @@ pub(crate) struct Watch {
     leaders: BTreeMap<(GroupId, u64), NodeId>,
     newest: BTreeMap<GroupId, (u64, NodeId)>,
     digests: BTreeMap<(GroupId, u64), (u64, NodeId)>,
+    /// What states summed up to at each index that was seen, if backups are held against that.
+    sums: Option<BTreeMap<(GroupId, u64), u64>>,
     /// Groups whose keyspace is gone.
     dropped: BTreeSet<GroupId>,
     /// On which node a replica is.
@@ -29,8 +31,8 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    pub(crate) fn new(witness: bool) -> Watch {
-        Watch { witness, ..Watch::default() }
+    pub(crate) fn new(witness: bool, backups: bool) -> Watch {
+        Watch { witness, sums: backups.then(BTreeMap::new), ..Watch::default() }
     }
 
     /// Looks at the nodes that may have changed since the last look. Election safety; what is applied anywhere is
@@ -131,6 +133,9 @@ impl Watch {
         every: u64,
     ) -> Result<(), String> {
         let applied = replica.machine.applied();
+        if let Some(sums) = self.sums.as_mut().filter(|_| !replica.info.is_witness()) {
+            sums.entry((group, applied)).or_insert_with(|| replica.machine.sum());
+        }
         let looked = self.looked.entry((id, group)).or_default();
         if !applied.is_multiple_of(every) || looked.1 == applied || replica.info.is_witness() {
             return Ok(());
@@ -144,6 +149,11 @@ impl Watch {
             ));
         }
         Ok(())
+    }
+
+    /// What a replica summed up to there, if one was seen then.
+    pub(crate) fn sum_at(&self, group: GroupId, index: u64) -> Option<u64> {
+        self.sums.as_ref()?.get(&(group, index)).copied()
     }
 
     /// Records of these groups are damaged in the log of a node.

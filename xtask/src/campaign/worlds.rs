@@ -19,6 +19,8 @@ pub(super) enum Worlds {
     Large,
     /// An operator has replicas rebuilt; every third seed is as `Members`.
     Rebuilds,
+    /// One takes backups and restores them.
+    Backups,
     /// Bits flip in logs, and damaged replicas are replaced.
     Rot,
     /// Logs are scrubbed, and what is found damaged is written anew.
@@ -32,11 +34,12 @@ pub(super) enum Worlds {
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 9] = [
+    const NAMED: [(Worlds, &str); 10] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
         (Worlds::Rebuilds, "--rebuilds"),
+        (Worlds::Backups, "--backups"),
         (Worlds::Rot, "--rot"),
         (Worlds::Misreads, "--misreads"),
         (Worlds::Narrow, "--narrow"),
@@ -53,17 +56,13 @@ impl Worlds {
     }
 
     pub(super) fn options(self, seed: u64) -> Options {
-        if self == Worlds::Rot {
-            return Options::rot(seed);
-        }
-        if self == Worlds::Misreads {
-            return Options::misreads(seed);
-        }
-        if self == Worlds::Narrow {
-            return Options::narrow(seed);
-        }
-        if self == Worlds::Stalls {
-            return Options::stalls(seed);
+        match self {
+            Worlds::Rot => return Options::rot(seed),
+            Worlds::Misreads => return Options::misreads(seed),
+            Worlds::Narrow => return Options::narrow(seed),
+            Worlds::Stalls => return Options::stalls(seed),
+            Worlds::Backups => return Options::backups(seed),
+            _ => {}
         }
         if self == Worlds::Large {
             let workload = if seed % 4 == 3 { Workload::Collections } else { Workload::Bulk };
@@ -104,6 +103,7 @@ impl Worlds {
             Worlds::Misreads => {
                 [&MEMBERS[..], &["segments vacated", "crashes amid vacating"]].concat()
             }
+            Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),

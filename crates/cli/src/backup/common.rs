@@ -4,6 +4,7 @@
 //! A restore only adds. A user or a library that the cluster has stays as it is; one that was deleted comes back.
 
 use super::manifest::{FORMAT, seal, unseal};
+use super::parts::Part;
 use crate::client::{Client, Fields, text};
 use crate::whole::{sync_folder, write_secret};
 use crate::{Failure, out};
@@ -24,6 +25,9 @@ pub(crate) struct Common {
     users: BTreeMap<String, String>,
     /// The code of each, in base 64.
     libraries: BTreeMap<String, String>,
+    /// Those that the run has put beside it.
+    #[serde(default)]
+    keyspaces: Vec<String>,
 }
 
 impl Common {
@@ -39,7 +43,7 @@ impl Common {
         let users = lines.map(user).collect::<Result<_, _>>()?;
         let libraries =
             libraries.into_iter().map(|(name, code)| (name, BASE64_STANDARD.encode(code)));
-        Ok(Common { format: FORMAT, users, libraries: libraries.collect() })
+        Ok(Common { format: FORMAT, users, libraries: libraries.collect(), keyspaces: Vec::new() })
     }
 
     /// As this node knows it.
@@ -54,6 +58,20 @@ impl Common {
         let libraries =
             shown.iter().map(|it| Ok((it.text("library_name")?, it.blob("library_code")?)));
         Common::new(users.iter().map(text), libraries.collect::<Result<Vec<_>, Failure>>()?)
+    }
+
+    pub(super) fn beside(self, keyspaces: Vec<String>) -> Common {
+        Common { keyspaces, ..self }
+    }
+
+    /// Fails if a keyspace that was backed up is not among `all` that the folder has.
+    pub(crate) fn misses_none(&self, all: &[Vec<Part>]) -> Result<(), Failure> {
+        let mut lost = self.keyspaces.clone();
+        lost.retain(|name| all.iter().all(|parts| parts[0].1.whose() != name));
+        if lost.is_empty() {
+            return Ok(());
+        }
+        Err(format!("keyspaces that were backed up are not in the folder: {}", lost.join(", ")))
     }
 
     pub(crate) fn write(&self, dir: &Path) -> Result<(), Failure> {

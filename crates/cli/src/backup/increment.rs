@@ -35,6 +35,12 @@ pub(super) fn add(
                 nothing_new(dir, now.index);
                 return client.ask(&["ATOLL", "BACKUP", "END"]).map(|_| ());
             }
+            if manifest.group.is_some_and(|group| said.number("group") != Ok(group)) {
+                return Err(format!(
+                    "{}: of an earlier {keyspace} than this: take another folder",
+                    dir.display()
+                ));
+            }
             out::line(format_args!("{}: {text}; taking a full state", dir.display()));
             let fits = manifest.admits(&said.text("cluster")?, said.number("index")?);
             fits.map_err(|why| format!("{}: {why}", dir.display()))?;

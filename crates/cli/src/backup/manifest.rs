@@ -19,6 +19,9 @@ pub(crate) struct Manifest {
     /// The cluster it was taken from.
     pub(crate) cluster: String,
     pub(crate) keyspace: String,
+    /// Tells it from an earlier or later one of that name. Older releases and salvages do not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<u64>,
     /// As KEYSPACE CREATE takes it.
     pub(crate) contract: String,
     /// In the order they were taken.
@@ -74,7 +77,7 @@ impl Manifest {
     }
 
     pub(crate) fn new(cluster: String, keyspace: String, contract: String) -> Manifest {
-        Manifest { format: FORMAT, cluster, keyspace, contract, files: Vec::new() }
+        Manifest { format: FORMAT, cluster, keyspace, group: None, contract, files: Vec::new() }
     }
 
     /// The text, its checksum included.

@@ -54,6 +54,15 @@ pub(super) fn write(dir: &Path, positions: &[u64]) -> Result<(), Failure> {
     sync_folder(dir)
 }
 
+/// The partitions have gone on from it, each by itself.
+pub(super) fn remove(dir: &Path) -> Result<(), Failure> {
+    let path = dir.join(NAME);
+    if path.exists() {
+        std::fs::remove_file(&path).map_err(|e| format!("{}: {e}", path.display()))?;
+    }
+    sync_folder(dir)
+}
+
 /// The position of the partition in the folder `part` at the moment of its backup, if that has one.
 pub(crate) fn of(part: &Path) -> Result<Option<u64>, Failure> {
     let path = part.with_file_name(NAME);

@@ -2,7 +2,7 @@
 
 use super::manifest::{self, Manifest};
 use crate::Failure;
-use crate::client::Client;
+use crate::client::{Client, Fields};
 use std::path::{Path, PathBuf};
 use wire::resp::Reply;
 
@@ -15,6 +15,8 @@ pub(crate) struct Partitions {
     pub(crate) cut: String,
     /// Whether keys are on their way from one to another.
     pub(super) between: bool,
+    /// Of several: since when they are so. Keys may have gone elsewhere and come back.
+    epoch: Option<u64>,
 }
 
 /// How a keyspace is cut now.
@@ -25,7 +27,7 @@ pub(crate) fn partitions(client: &mut Client, keyspace: &str) -> Result<Partitio
         names.push(keyspace.to_owned()); // The only one has the keyspace's name.
     }
     let (cut, between) = (cut_of(&shown.text("contract")?).to_owned(), shown.get("keys").is_ok());
-    Ok(Partitions { names, cut, between })
+    Ok(Partitions { names, cut, between, epoch: shown.number("epoch").ok() })
 }
 
 /// What a contract says of partitions.
@@ -47,6 +49,16 @@ pub(crate) fn contract_of(client: &mut Client, keyspace: &str) -> Result<String,
 
 /// The backup in `dir`, or those in its folders.
 pub(crate) fn parts(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let found = within(dir)?;
+    if found.is_empty() { Err(no_manifest(dir)) } else { Ok(found) }
+}
+
+fn no_manifest(dir: &Path) -> Failure {
+    format!("{}: no {} there", dir.display(), manifest::NAME)
+}
+
+/// A folder that may be a backup and cannot be read is not passed over.
+pub(super) fn within(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     if dir.join(manifest::NAME).is_file() {
         return Ok(vec![dir.to_owned()]);
@@ -54,18 +66,16 @@ pub(crate) fn parts(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let entries = std::fs::read_dir(dir).map_err(failed)?;
     let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
     let mut paths = paths.map_err(failed)?;
-    // What a run that was cut off has left is no backup.
-    let is_left =
-        |name: &std::ffi::OsStr| name.to_string_lossy().starts_with(crate::whole::PARTIAL);
+    if paths.iter().any(|it| it.is_file() && it.extension().is_some_and(|it| it == "atoll")) {
+        return Err(no_manifest(dir));
+    }
+    // What a run that was cut off has left is no backup; nor what the file system keeps for itself.
+    let is_left = |name: &std::ffi::OsStr| {
+        name.to_string_lossy().starts_with(crate::whole::PARTIAL) || name == "lost+found"
+    };
     paths.retain(|path| path.is_dir() && !path.file_name().is_some_and(is_left));
     paths.sort();
-    // Of partitions one further down.
-    let found: Vec<PathBuf> = paths.iter().flat_map(|dir| parts(dir).unwrap_or_default()).collect();
-    if found.is_empty() {
-        Err(format!("{}: no {} there", dir.display(), manifest::NAME))
-    } else {
-        Ok(found)
-    }
+    Ok(paths.iter().map(|dir| within(dir)).collect::<Result<Vec<_>, _>>()?.concat())
 }
 
 /// A partition's folder, and what is in it.
@@ -102,4 +112,15 @@ pub(crate) fn keyspaces(client: &mut Client) -> Result<Vec<String>, Failure> {
         Reply::Array(names) => Ok(names.iter().map(crate::client::text).collect()),
         other => Err(format!("KEYSPACE LIST was answered with {other:?}")),
     }
+}
+
+/// Fails unless the node knows all that the catalog has decided so far.
+pub(crate) fn is_up_to_date(client: &mut Client) -> Result<(), Failure> {
+    confirmed(client, "default").map(|_| ())
+}
+
+/// What is shown of a keyspace, on that condition.
+pub(crate) fn confirmed(client: &mut Client, keyspace: &str) -> Result<Fields, Failure> {
+    let shown = client.fields(&[b"KEYSPACE", b"SHOW", keyspace.as_bytes()])?;
+    shown.text("unconfirmed").map_or(Ok(shown), Err)
 }

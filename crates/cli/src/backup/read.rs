@@ -30,18 +30,46 @@ fn chunks(
     Ok(())
 }
 
-/// The state as of `at`, from the files that lead there.
+/// The state as of `at`, unless it had only a part of its keys there.
 pub(crate) fn state(
     dir: &Path,
     manifest: &Manifest,
     at: u64,
     planted: Planted,
 ) -> Result<Replay, Failure> {
+    let (state, has_closed) = replay(dir, manifest, at, planted)?;
+    let file = manifest.chain(at)?.last().expect("it has a full state");
+    let amid = |what| {
+        format!(
+            "{}: at position {at} the keyspace {what}: name another by --at, or add --partial",
+            dir.display()
+        )
+    };
+    if state.is_partial() {
+        return Err(amid("was being restored"));
+    }
+    // A file begins and ends with all keys at home: so they are before the first stage in it, and in the last.
+    let at_its_end = || replay(dir, manifest, file.index, planted).map(|(it, _)| it.closed_since());
+    if has_closed && at < file.index && at_its_end()? != state.closed_since() {
+        return Err(amid("may have been split, with keys that are in no backup"));
+    }
+    Ok(state)
+}
+
+/// What the files make of it up to `at`; and whether a stage of a split or merge began in the last of them.
+pub(crate) fn replay(
+    dir: &Path,
+    manifest: &Manifest,
+    at: u64,
+    planted: Planted,
+) -> Result<(Replay, bool), Failure> {
     let chain = manifest.chain(at)?;
     let table =
         if manifest.contract.contains("TABLE disk") { TableKind::Disk } else { TableKind::Memory };
     let mut state: Option<Replay> = None;
+    let mut before = None;
     for file in chain {
+        before = state.as_ref().and_then(Replay::closed_since);
         let term = file.term;
         chunks(dir, file, planted, |number, chunk| {
             match &mut state {
@@ -67,7 +95,9 @@ pub(crate) fn state(
             ));
         }
     }
-    state.ok_or_else(|| format!("{}: no full state", dir.display()))
+    let state = state.ok_or_else(|| format!("{}: no full state", dir.display()))?;
+    let has_closed = state.closed_since() != before;
+    Ok((state, has_closed))
 }
 
 /// Checks everything in the folder: every byte, and that each run of files makes a state. Answers what it found.
@@ -91,6 +121,10 @@ pub(crate) fn verify(dir: &Path, planted: Planted) -> Result<Vec<String>, Failur
         }
         let state = state(dir, &manifest, file.index, planted)?;
         said.push(format!("  whole: {} keys at position {}", state.keys(), state.index()));
+    }
+    if let Some(at) = super::moment::of(dir)? {
+        manifest.chain(at).map_err(|why| format!("{}: of the moment: {why}", dir.display()))?;
+        said.push(format!("  the moment of all partitions: position {at}"));
     }
     Ok(said)
 }

@@ -95,7 +95,9 @@ pub(crate) struct Bench {
 
     /// Instead of measuring, record a history for `atoll check`: a JSON line per operation
     #[arg(long, help_heading = "Histories", value_name = "FILE",
-        conflicts_with_all = ["workload", "keys_by", "value", "load", "rate", "requests", "json"])]
+        conflicts_with_all = [
+            "workload", "keys_by", "value", "load", "rate", "requests", "json", "pipeline", "keyspaces"
+        ])]
     pub(crate) history: Option<PathBuf>,
     /// What is done to single nodes of the cluster of its own
     #[arg(long, help_heading = "Histories", value_delimiter = ',', requires = "history")]

@@ -162,10 +162,18 @@ impl Cluster {
         Ok(())
     }
 
-    /// `kill -9`.
+    /// `kill -9`; an error if it had ended by itself.
     pub(crate) fn kill(&mut self, node: usize) -> Result<(), Failure> {
         let Some(mut child) = self.nodes[node].take() else { return Ok(()) };
-        child.kill().and_then(|()| child.wait()).map_err(|error| error.to_string())?;
+        let was_over = child.try_wait().is_ok_and(|it| it.is_some());
+        let how = child.kill().and_then(|()| child.wait()).map_err(|error| error.to_string())?;
+        if was_over {
+            return Err(format!(
+                "node {} has ended ({how}); it said:\n{}",
+                node + 1,
+                self.said(node)
+            ));
+        }
         Ok(())
     }
 
@@ -273,17 +281,6 @@ impl Cluster {
 
     /// Ends all processes and removes what they wrote. It is a failure if one has ended by itself.
     pub(crate) fn stop(mut self) -> Result<(), Failure> {
-        for node in 0..self.len() {
-            if self.nodes[node].is_some()
-                && let Some(how) = self.ended(node)?
-            {
-                return Err(format!(
-                    "node {} has ended ({how}); it said:\n{}",
-                    node + 1,
-                    self.said(node)
-                ));
-            }
-        }
         (0..self.len()).try_for_each(|node| self.kill(node))
     }
 }

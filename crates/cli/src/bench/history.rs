@@ -45,6 +45,9 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
         write_whole(page, course.page().as_bytes())?;
     }
     cluster.map_or(Ok(()), Cluster::stop)?;
+    if !args.nemesis.is_empty() && done.is_empty() {
+        return Err("no fault had time to happen: give it more --seconds".into());
+    }
     recorder.is_whole(&history)
 }
 

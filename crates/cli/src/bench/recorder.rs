@@ -10,6 +10,7 @@ use check::{History, Operation, Outcome};
 use clap::ValueEnum;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use stdx::Prng;
 use wire::resp::Reply as Wire;
@@ -32,6 +33,8 @@ pub(crate) struct Recorder {
     patience: Duration,
     origin: Instant,
     until: Instant,
+    /// Whether any client could write when it was over.
+    has_written: AtomicBool,
 }
 
 type Record = Operation<KvOp, Reply>;
@@ -56,6 +59,7 @@ impl Recorder {
             password: args.password.clone(),
             patience: Duration::from_secs(args.patience),
             origin,
+            has_written: AtomicBool::new(false),
             until: origin + Duration::from_secs(args.seconds.unwrap_or(SECONDS)),
         })
     }
@@ -93,13 +97,15 @@ impl Recorder {
     }
 
     /// Refuses a history in which a key was not read at the end: a write that was lost might not show in it.
+    /// And one in which nothing could be written then: it is easy to be consistent so.
     pub(crate) fn is_whole(&self, history: &History<KvOp, Reply>) -> Result<(), Failure> {
         let end = (self.until - self.origin).as_nanos();
         let last = history.operations.iter().filter(|it| u128::from(it.invoked) >= end);
         let read =
             last.filter(|it| it.op.command == Command::Get && matches!(it.outcome, Outcome::Ok(_)));
         match self.keys - read.map(|it| &it.op.key).collect::<BTreeSet<_>>().len() as u64 {
-            0 => Ok(()),
+            0 if self.has_written.load(Relaxed) => Ok(()),
+            0 => Err("nothing could be written at the end".into()),
             unread => Err(format!(
                 "{unread} keys could not be read at the end: what was lost may not show"
             )),
@@ -152,6 +158,17 @@ impl<'a> Caller<'a> {
                     break;
                 }
                 std::thread::sleep(RECONNECT);
+            }
+        }
+        // A key of its own: others may be reading theirs still, and must see what is lost.
+        let key = format!("{}last", self.of.prefix);
+        while Instant::now() < last && !self.of.has_written.load(Relaxed) {
+            match self.draw().command {
+                Command::Get => {}
+                write if self.perform(KvOp::new(key.clone(), write.clone()), last) => {
+                    self.of.has_written.store(true, Relaxed);
+                }
+                _ => std::thread::sleep(RECONNECT),
             }
         }
         (self.records, self.errors)

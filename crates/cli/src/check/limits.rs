@@ -28,17 +28,18 @@ static SPOKEN: AtomicBool = AtomicBool::new(false);
 
 pub(super) struct Limits {
     memory: u64,
+    as_json: bool,
 }
 
 impl Limits {
     /// From now on `seconds`, with as much memory as `mebibytes` says.
-    pub(super) fn start(seconds: u64, mebibytes: u64) -> Limits {
+    pub(super) fn start(seconds: u64, mebibytes: u64, as_json: bool) -> Limits {
         // A year is as good as for ever, and can be added to any time.
         let until = Instant::now() + Duration::from_secs(seconds.min(31_536_000));
         let memory = mebibytes.saturating_mul(1 << 20);
         let (until, memory) = *SPENT_AT.get_or_init(|| (until, memory));
-        thread::spawn(move || watch(until, memory));
-        Limits { memory }
+        thread::spawn(move || watch(until, memory, as_json));
+        Limits { memory, as_json }
     }
 
     pub(super) fn memory(&self) -> u64 {
@@ -72,12 +73,19 @@ impl Limits {
     /// Ends the process without a verdict.
     pub(super) fn give_up(&self, limit: &str, why: &str) -> ! {
         self.finish();
-        unknown(limit, why)
+        unknown(limit, why, self.as_json)
     }
 }
 
-fn unknown(limit: &str, why: &str) -> ! {
-    out::line(format_args!("unknown: {why} (--{limit})"));
+fn unknown(limit: &str, why: &str, as_json: bool) -> ! {
+    let said = match as_json {
+        true => {
+            serde_json::json!({ "verdict": Verdict::Unknown.name(), "limit": limit, "why": why })
+                .to_string()
+        }
+        false => format!("unknown: {why} (--{limit})"),
+    };
+    out::line(format_args!("{said}"));
     process::exit(Verdict::Unknown.code().into())
 }
 
@@ -95,7 +103,7 @@ fn expired() -> bool {
     true
 }
 
-fn watch(until: Instant, memory: u64) {
+fn watch(until: Instant, memory: u64, as_json: bool) {
     loop {
         thread::sleep(ROUND);
         let Some((limit, why)) = overrun(Instant::now(), resident(), (until, memory)) else {
@@ -105,7 +113,7 @@ fn watch(until: Instant, memory: u64) {
             continue;
         };
         if !SPOKEN.swap(true, Ordering::SeqCst) {
-            unknown(limit, why);
+            unknown(limit, why, as_json);
         }
         return;
     }

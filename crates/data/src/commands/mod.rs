@@ -32,7 +32,7 @@ use core::ops::Range;
 use wire::resp::{Args, Reply};
 
 /// Every family's rows.
-pub(crate) static FAMILIES: [&[Spec]; 27] = [
+pub(crate) static FAMILIES: [&[Spec]; 29] = [
     set::ROWS,
     strings::ROWS,
     generic::ROWS,
@@ -60,6 +60,8 @@ pub(crate) static FAMILIES: [&[Spec]; 27] = [
     gateway::cluster::ROWS,
     dump::ROWS,
     etcd::ROWS,
+    sort::own::ROWS,
+    scripts::own::ROWS,
 ];
 
 /// Writes a family's rows, each on a few lines. All need the same feature level, 0 if it is not said, and all may wait

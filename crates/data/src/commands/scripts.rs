@@ -55,3 +55,16 @@ rows! { Group::Scripting, level 1;
     "script", -2, "", &[], "2.6.0",
         "Depends on subcommand.", "A container for Lua scripts management commands.", Run::Gateway;
 }
+
+pub(super) mod own {
+    use super::{Access, Group, Reach, Run, counted, rows, run};
+
+    rows! { Group::Scripting, level 16;
+        "eval_tag_own", -3, "write noscript stale skip_monitor no_mandatory_keys",
+            &[counted("RW access update", 2)], "0.2.0", "As EVAL.", "As EVAL_TAG; a whole key is no tag.",
+            Run::Write(|db, args| run(Access::Write(db), args, Reach::TaggedOwn));
+        "eval_tag_own_ro", -3, "readonly noscript stale skip_monitor no_mandatory_keys",
+            &[counted("RO access", 2)], "0.2.0", "As EVAL.", "As EVAL_TAG_RO; a whole key is no tag.",
+            Run::Read(|db, args| run(Access::Read(db), args, Reach::TaggedOwn));
+    }
+}

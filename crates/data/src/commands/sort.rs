@@ -33,6 +33,19 @@ rows! { Group::Generic, level 1;
         Run::Read(|db, args| read(db, args, Reach::Tagged));
 }
 
+pub(super) mod own {
+    use super::{Group, Reach, Run, STORED, key, read, rows, store};
+
+    rows! { Group::Generic, level 16;
+        "sort_tag_own", -2, "write denyoom", &[key("RO access", 1, 0, 1), STORED], "0.2.0",
+            "As SORT.", "As SORT_TAG; a whole key is no tag.",
+            Run::Write(|db, args| store(db, args, Reach::TaggedOwn));
+        "sort_tag_own_ro", -2, "readonly", &[key("RO access", 1, 0, 1)], "0.2.0",
+            "As SORT.", "As SORT_TAG_RO; a whole key is no tag.",
+            Run::Read(|db, args| read(db, args, Reach::TaggedOwn));
+    }
+}
+
 /// The key behind the word STORE.
 const STORED: Keys = Keys { behind: Some("store"), ..key("OW update", 2, 0, 1) };
 

@@ -76,6 +76,7 @@ fn script(args: &Args) -> Option<(&'static Spec, Reach)> {
         "eval" => Reach::Free,
         "eval_near" => Reach::Near,
         "eval_tag" => Reach::Tagged,
+        "eval_tag_own" => Reach::TaggedOwn,
         _ => return None,
     };
     crate::arity_ok(spec, args).then_some((spec, reach))

@@ -228,6 +228,9 @@ pub enum Reach {
     Near,
     /// EVAL_TAG, in one of several partitions: of these, those that have the `{tag}` of one of KEYS.
     Tagged,
+    /// EVAL_TAG_OWN, there, for keys that begin with the keyspace's name. That does not count for the place of a key
+    /// without a tag: `orders:7` is not where `orders:{orders:7}` is.
+    TaggedOwn,
 }
 
 impl Reach {
@@ -238,8 +241,12 @@ impl Reach {
             Reach::Free => return None,
             Reach::Near => "near",
             Reach::Tagged => "tag",
+            Reach::TaggedOwn => "tag_own",
         };
-        let name = match lookup(args.name()).map(|spec| spec.name) {
+        // A client may ask for less than this, never for more.
+        let said =
+            |spec: &crate::Spec| if self.is_tagged() { spec.public_name() } else { spec.name };
+        let name = match lookup(args.name()).map(said) {
             Some(name @ ("eval" | "sort")) => format!("{name}_{suffix}"),
             Some(name @ ("eval_ro" | "sort_ro")) => format!("{}_{suffix}_ro", &name[..4]),
             _ => return None,
@@ -247,10 +254,14 @@ impl Reach {
         Some([name.as_bytes()].into_iter().chain(args.iter().skip(1)).collect())
     }
 
+    fn is_tagged(self) -> bool {
+        matches!(self, Reach::Tagged | Reach::TaggedOwn)
+    }
+
     /// What places a key: it must be as with one of KEYS.
-    fn home(self, key: &[u8]) -> (Option<&str>, &[u8]) {
-        let tag = if self == Reach::Tagged { placement::decisive(key) } else { &[] };
-        (keyspace_of(key), tag)
+    fn home(self, key: &[u8]) -> (Option<&str>, &[u8], bool) {
+        let tag = if self.is_tagged() { placement::decisive(key) } else { &[] };
+        (keyspace_of(key), tag, self == Reach::TaggedOwn && tag == key)
     }
 
     /// Whether a key is surely where those are that were named.

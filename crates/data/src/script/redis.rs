@@ -196,7 +196,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         let mut named = keys(spec, args).map(|i| args.get(i)).peekable();
         let loads = matches!(spec.name, "scan" | "keys" | "randomkey");
         if spec.name == "flushall"
-            || named.peek().is_none() && (self.reach == Reach::Tagged || misses && loads)
+            || named.peek().is_none() && (self.reach.is_tagged() || misses && loads)
         {
             let name = spec.name.to_uppercase();
             return Err(format!("ERR {name} goes beyond the keys that a script may touch here"));
@@ -208,7 +208,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             (true, _) => {
                 format!("ERR script touches '{key}': with TABLE disk it must be one of KEYS")
             }
-            (_, Reach::Tagged) => format!(
+            (_, Reach::Tagged | Reach::TaggedOwn) => format!(
                 "CROSSSLOT script touches '{key}', which may be in another partition: name it in KEYS, or give it \
                  the {{tag}} of one of them"
             ),

@@ -1,6 +1,6 @@
 //! The story of a write that is a hint for long, while owners sweep: too rare for random worlds.
 
-use crate::{Config, Leaderless, Message, Output, Request};
+use crate::{Config, Leaderless, Members, Message, Output, Request};
 use protocol::{Mutant, NodeId, NodeSet, Planted, Prng, Protocol};
 use sim::script::{Event, World};
 use std::time::Duration;
@@ -108,6 +108,21 @@ fn a_hint_outlives_many_sweeps(planted: Planted) {
 #[test]
 fn hints_are_kept_until_they_are_home() {
     a_hint_outlives_many_sweeps(Planted::NONE);
+}
+
+#[test]
+fn who_becomes_an_owner_does_not_sweep_its_own_hints_away() {
+    let mut story = Story::new(Planted::NONE);
+    story.write(b"only");
+    story.pass(4_000, stores);
+    assert_eq!(story.acknowledged, 1);
+    for id in (1..=4).map(NodeId) {
+        let before = story.world.core(id).expect("it is up").members();
+        let members = Members { learner: Some(HELPER), others: NodeSet::default(), ..before };
+        story.world.request(id, Request::Members(members));
+    }
+    story.pass(4_000, stores);
+    story.ends_with(b"only");
 }
 
 /// Bugs found by this story.

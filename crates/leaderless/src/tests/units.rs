@@ -228,3 +228,16 @@ fn moved(keys: u64) -> usize {
     );
     moved
 }
+
+#[test]
+fn who_owns_nothing_vouches_for_no_age() {
+    let staleness = Some(Duration::from_secs(1));
+    let config =
+        Config { staleness, sloppy: false, ..Config::new(NodeId(1), ids(2, 4), ids(1, 1)) };
+    let mut core = Leaderless::recover(config, Now::default(), Prng::new(1), std::iter::empty());
+    let message = Message::Read { ticket: 1, key: b"k".as_slice().into(), alone: false };
+    let mut effects = Effects::new(Position(0));
+    core.step(Now::default(), Input::Message { from: NodeId(2), message }, &mut effects);
+    let said = effects.drain();
+    assert_eq!(said.early_sends.count() + said.sends.count(), 0);
+}

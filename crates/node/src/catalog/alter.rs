@@ -45,6 +45,24 @@ impl Catalog {
         }
     }
 
+    /// Closes `default` for a restore.
+    pub(super) fn seal_default(&mut self) -> Changed {
+        if !self.is_sealed("default") {
+            if let Err(why) = self.at_rest_but("default", |_| true) {
+                return Changed::Refused(why);
+            }
+            self.epoch += 1;
+            self.sealed.insert("default".into());
+        }
+        Changed::Announced(self.epoch)
+    }
+
+    /// Its restore is over.
+    pub(super) fn open(&mut self, name: &str) -> Changed {
+        self.epoch += u64::from(self.sealed.remove(name));
+        Changed::Decided
+    }
+
     /// Announces the end of a keyspace.
     pub(super) fn drop_keyspace(&mut self, name: &str) -> Changed {
         if name == "default" {

@@ -40,6 +40,11 @@ pub enum Change {
         /// What it promises.
         contract: Contract,
     },
+    /// `default`, which cannot be declared anew, serves nobody until it is opened.
+    Seal {
+        /// The catalog's epoch: a request that comes after the restore is over closes nothing.
+        epoch: u64,
+    },
     /// Its group has the whole backup: serve it.
     Open {
         /// Its name.
@@ -125,6 +130,17 @@ pub enum Change {
         /// They get no replica, and are the first to lose one.
         silent: Vec<NodeId>,
     },
+    /// As `AlterWithout`, unless the keyspace has changed: the clauses that were not named would change it back.
+    AlterAt {
+        /// Its name.
+        name: String,
+        /// Its epoch.
+        epoch: u64,
+        /// As there.
+        contract: Contract,
+        /// As there.
+        silent: Vec<NodeId>,
+    },
     /// Keys of it shall change hands.
     Cut {
         /// Its name.
@@ -153,6 +169,15 @@ pub enum Change {
         /// By name.
         users: Vec<(String, Option<User>)>,
     },
+    /// Rules were applied to a user.
+    Amend {
+        /// Its name.
+        name: String,
+        /// What they were applied to: a password that was taken from it meanwhile must not come back.
+        before: Option<Box<User>>,
+        /// What came of it.
+        user: Box<User>,
+    },
     /// These settings are so from now on, at every node.
     Settings {
         /// By Redis' names.
@@ -176,6 +201,7 @@ wire_enum!(Change, version 1 {
     20 => CreateSealed { name, contract },
     21 => Open { name },
     22 => Raise { level },
+    23 => Seal { epoch },
     30 => CreatePure { name, contract },
     31 => Mix { name },
     32 => Move { name, nodes },
@@ -190,8 +216,10 @@ wire_enum!(Change, version 1 {
     44 => Resharded { name, epoch },
     45 => CopyAnew { name, epoch },
     46 => AlterWithout { name, contract, silent },
+    47 => AlterAt { name, epoch, contract, silent },
     50 => Nodes(change),
     60 => Users { users },
+    61 => Amend { name, before, user },
     70 => Settings { settings },
     71 => Libraries { libraries, only, replace },
 });

@@ -68,12 +68,14 @@ impl Catalog {
         let mut damaged = self.partitions().filter(|(_, it)| !it.damaged.is_empty());
         damaged.find_map(|(keyspace, partition)| {
             let name = partition.name.clone();
-            if partition.is_stalled(keyspace, up) && !planted.is(Mutant::WaitForDamaged) {
+            if partition.is_stalled(keyspace, &self.register, up)
+                && !planted.is(Mutant::WaitForDamaged)
+            {
                 return Some(Change::Recall { name });
             }
             let planned = Planned { name, from: nodes(partition), to: nodes(partition) };
             self.admit_move(&planned.name, &planned.to).ok()?;
-            planned.preflight((keyspace, partition), up).ok()?;
+            planned.preflight((keyspace, partition), &self.register, up).ok()?;
             is_due(partition.group)
                 .then_some(Change::Move { name: planned.name, nodes: planned.to })
         })

@@ -203,8 +203,12 @@ impl Catalog {
         if !(1..=MAX_REPLICAS).contains(&wanted.len()) && !as_many {
             return Err(format!("{} nodes: expected 1 to {MAX_REPLICAS}", wanted.len()));
         }
+        // Of two owners that leave, one stays while the other is replaced.
+        let in_turns =
+            is_leaderless(keyspace.contract.replication) && self.level >= crate::level::IN_TURNS;
         for (nth, node) in wanted.iter().enumerate() {
-            if !self.nodes.contains(node) {
+            let waits = in_turns && partition.replica_on(*node).is_some();
+            if !self.nodes.contains(node) && !waits {
                 let all: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
                 return Err(format!("no node {node} in this cluster: it has {}", all.join(", ")));
             }

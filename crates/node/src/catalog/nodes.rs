@@ -270,6 +270,11 @@ impl Nodes {
         Some(voters.iter().filter(|node| *node != goes).chain([comes]).collect())
     }
 
+    /// Whether it asks for no moves.
+    pub(crate) fn is_restful(&self) -> bool {
+        self.leaving().next().is_none() && !self.is_balancing()
+    }
+
     fn invite(
         &mut self,
         disk: u64,

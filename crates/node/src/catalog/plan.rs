@@ -67,9 +67,9 @@ impl Catalog {
         self.vacating(&loads, able).or_else(|| self.register.is_balancing().then(balancing)?)
     }
 
-    /// What would be moved after what is on its way, if nothing else happened, in order; and whether that is all. Each
+    /// What would be moved after what is on its way, if nothing else happened, in order; and what is left then. Each
     /// move takes a look at all partitions, and nobody is served meanwhile: of many, only the first are planned.
-    pub fn planned(&self, able: Able<'_>) -> (Vec<Planned>, bool) {
+    pub fn planned(&self, able: Able<'_>) -> (Vec<Planned>, Option<String>) {
         const LOOKS: usize = 1 << 16;
         let most = (LOOKS / self.groups.len().max(1)).min(self.groups.len() * self.register.len());
         let (mut then, mut all) = (self.clone(), Vec::new());
@@ -78,7 +78,7 @@ impl Catalog {
         }
         while let Some(next) = then.next_move(able) {
             if all.len() == most {
-                return (all, false);
+                return (all, Some("and more".into()));
             }
             then.announce_move(&next.name, &next.to);
             let begun = then.moves().find(|(_, it)| it.is_underway()).map(|(_, it)| it.epoch);
@@ -86,7 +86,16 @@ impl Catalog {
             then.end_move(&next.name, epoch, false);
             all.push(next);
         }
-        (all, true)
+        let stays =
+            |it: &&Partition| then.register.leaving().any(|node| it.replica_on(node).is_some());
+        let left: Vec<_> = then.partitions().map(|(_, it)| it).filter(stays).collect();
+        let why = "they wait for nodes that are silent, or for a split or restore";
+        (
+            all,
+            left.first().map(|it| {
+                format!("and {} that cannot move yet, such as {}: {why}", left.len(), it.name)
+            }),
+        )
     }
 
     /// Why a node cannot do without: a keyspace that would have nowhere to go.
@@ -191,8 +200,12 @@ impl Catalog {
                 let heir = heir.filter(|heir| loads.contains_key(heir));
                 to.push(heir.or_else(|| self.register.roomiest(loads, &to, contract))?);
             }
+            self.admit_move(&partition.name, &to).ok()?;
             let planned = Planned { name: partition.name.clone(), from, to };
-            planned.preflight((keyspace, partition), able).is_ok().then_some(planned)
+            planned
+                .preflight((keyspace, partition), &self.register, able)
+                .is_ok()
+                .then_some(planned)
         })
     }
 
@@ -206,7 +219,8 @@ impl Catalog {
             let mut could =
                 from.iter().filter_map(|it| self.swapped((keyspace, partition), *it, target));
             could.find(|it| {
-                zones(&it.to) > zones(&from) && it.preflight((keyspace, partition), able).is_ok()
+                zones(&it.to) > zones(&from)
+                    && it.preflight((keyspace, partition), &self.register, able).is_ok()
             })
         })
     }
@@ -233,7 +247,10 @@ impl Catalog {
                 });
                 let could = may_go.iter().filter_map(|(keyspace, it)| {
                     let planned = self.swapped((keyspace, it), *source, *target)?;
-                    planned.preflight((keyspace, it), able).is_ok().then_some((keyspace, planned))
+                    planned
+                        .preflight((keyspace, it), &self.register, able)
+                        .is_ok()
+                        .then_some((keyspace, planned))
                 });
                 let first = could.min_by_key(|(keyspace, planned)| {
                     (uneven(keyspace), far(keyspace, &planned.name, *target))

@@ -1,7 +1,7 @@
 //! Whether enough nodes are up for a step of placement. Without them it would wait for ever, or stop its keyspace.
 
 use super::plan::Able;
-use super::{Catalog, Change, Changed, Keyspace, Move, Partition, Planned, Stage};
+use super::{Catalog, Change, Changed, Keyspace, Move, Nodes, Partition, Planned, Stage};
 use crate::contract::Replication;
 use crate::quorum::is_leaderless;
 use protocol::quorum::majority;
@@ -36,7 +36,7 @@ impl Partition {
 
     /// Whether its move waits for a replica that is silent or damaged: one that it goes to or, where nobody leads,
     /// there is a witness or something is damaged, any that it needs.
-    pub(super) fn is_stalled(&self, keyspace: &Keyspace, up: Able<'_>) -> bool {
+    pub(super) fn is_stalled(&self, keyspace: &Keyspace, register: &Nodes, up: Able<'_>) -> bool {
         let Some(it) = self.move_underway().filter(|it| it.stage == Stage::Underway) else {
             return false;
         };
@@ -49,7 +49,7 @@ impl Partition {
         let mut witness = it.to.iter().filter(|(replica, _)| contract.is_witness(*replica));
         new.any(|place| !up(place.1) || self.damaged.contains(place))
             || witness.any(|place| self.damaged.contains(place))
-            || !is_plain && Planned::of(self, it).preflight((keyspace, self), up).is_err()
+            || !is_plain && Planned::of(self, it).preflight((keyspace, self), register, up).is_err()
     }
 }
 
@@ -62,13 +62,20 @@ impl Planned {
     pub(super) fn preflight(
         &self,
         (keyspace, partition): (&Keyspace, &Partition),
+        register: &Nodes,
         up: Able<'_>,
     ) -> Result<(), String> {
         let (from, to) = (self.from.len(), self.to.len());
+        let lost = self
+            .to
+            .iter()
+            .filter(|it| self.from.contains(it) && !up(**it) && !register.is_member(**it))
+            .count();
         let (before, after) = match keyspace.contract.replication {
             Replication::Abd { r, w, .. } => (from + 1 - usize::from(r.min(w)), usize::from(w)),
             // A new owner meets every one that stays: any may be the only one with a write.
-            Replication::Quorum { .. } => (1, to),
+            Replication::Quorum { .. } if lost == 0 => (1, to),
+            Replication::Quorum { .. } => (majority(from), to - lost),
             // A majority without the witness must hold what that has forgotten, whichever node has it.
             _ => (majority(from), majority(to) + usize::from(keyspace.contract.witness.is_some())),
         };
@@ -99,7 +106,7 @@ impl Catalog {
             let group = partition.group;
             if let Some(it) = partition.move_underway().filter(|_| !self.is_moving(group)) {
                 let planned = Planned::of(partition, it);
-                planned.preflight((keyspace, partition), up)?;
+                planned.preflight((keyspace, partition), &self.register, up)?;
                 begun.push(planned);
             }
             if keyspace.reshard.as_ref().is_some_and(|it| [it.from, it.to].contains(&group))
@@ -138,17 +145,20 @@ impl Catalog {
         }
     }
 
-    /// Whether a move is under way that others wait for. Not one of a damaged partition without a majority: only its
+    /// Whether a move is under way that others wait for. Not one of a partition without a majority: only its
     /// leader could end it, and it may never have one again.
     pub(crate) fn is_busy(&self, up: Able<'_>) -> bool {
         self.moves().filter(|(_, it)| it.is_underway()).any(|(partition, Move { from, .. })| {
-            partition.damaged.is_empty()
+            self.served_by(partition.group)
+                .is_some_and(|(it, _)| is_leaderless(it.contract.replication))
                 || partition.enough((&nodes(from), from), majority(from.len()), up).is_ok()
         })
     }
 
     /// A partition whose move cannot go on, and holds up all others.
     pub(crate) fn stalled(&self, up: Able<'_>) -> Option<&Partition> {
-        self.partitions().find(|(keyspace, it)| it.is_stalled(keyspace, up)).map(|(_, it)| it)
+        self.partitions()
+            .find(|(keyspace, it)| it.is_stalled(keyspace, &self.register, up))
+            .map(|(_, it)| it)
     }
 }

@@ -238,6 +238,16 @@ impl Catalog {
         self.iter().filter_map(|keyspace| Some((keyspace, keyspace.reshard.as_ref()?)))
     }
 
+    /// Whether a split is being given up: the new group has served nobody, and goes with all that it has.
+    pub(crate) fn undoes_split(&self, name: &str) -> bool {
+        let spare = |it: &Keyspace| Some(it.partitions.get(it.scheme.partitions() as usize)?.group);
+        self.get(name).is_some_and(|it| {
+            it.reshard.as_ref().is_some_and(|way| {
+                way.stage == Handover::Clearing(way.to) && spare(it) == Some(way.to)
+            })
+        })
+    }
+
     /// [`Partition::imported`] of all that have.
     pub(crate) fn imports(&self) -> BTreeMap<GroupId, u64> {
         let all = self.partitions().map(|(_, it)| (it.group, it.imported));
@@ -288,8 +298,8 @@ impl Catalog {
                     .into(),
             );
         }
+        let replicas = keyspace.partitions.iter().map(|it| it.members.len()).min().unwrap_or(1);
         if to.is_none() && contract.witness.is_some() {
-            let replicas = keyspace.partitions.iter().map(|it| it.members.len()).min().unwrap_or(1);
             if self.nodes.len() < 3 {
                 return Err(format!(
                     "keyspace {name} has a witness, and only {} nodes stay",
@@ -297,6 +307,11 @@ impl Catalog {
                 ));
             }
             self.admit_witness(&contract, replicas, &self.nodes)?;
+        }
+        if to.is_none() && nodes < replicas && self.level >= crate::level::FULL_SPLITS {
+            return Err(format!(
+                "keyspace {name} has more replicas than the {nodes} nodes that stay"
+            ));
         }
         let to = to.map_or(self.next_group, |to| keyspace.partitions[to].group);
         let (epoch, from) = (self.epoch + 1, keyspace.partitions[from].group);

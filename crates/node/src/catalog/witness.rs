@@ -102,13 +102,17 @@ impl Catalog {
     }
 
     /// Whether a node that leaves waits for `node`: with a witness, three or four replicas move only if all are up;
-    /// and a damaged one is replaced on the way.
+    /// so do owners of versions; and a damaged one is replaced on the way.
     pub(crate) fn holds_up_leaving(&self, node: NodeId) -> bool {
         let is_left =
             |it: &Partition| self.register.leaving().any(|other| it.replica_on(other).is_some());
         let mut shared = self.partitions().filter(|(_, it)| it.replica_on(node).is_some());
         shared.any(|(keyspace, it)| {
-            let needs_all = keyspace.contract.witness.is_some() && it.members.len() < 5;
+            let needs_all = keyspace.contract.witness.is_some() && it.members.len() < 5
+                || matches!(
+                    keyspace.contract.replication,
+                    crate::contract::Replication::Quorum { .. }
+                );
             (needs_all || it.sound_on(node).is_none()) && is_left(it)
         })
     }

@@ -204,7 +204,6 @@ impl Node {
 
     /// Whose user is gone, goes; a new `default` asks for passwords anew only of who comes.
     pub(crate) fn follow_users(&mut self, out: &mut Effects<Node>) {
-        self.save_users(out);
         // Nor does anybody go on listening to what has been taken from its user.
         let gone = |conn: &Conn| match self.catalog().user(&conn.user) {
             None => conn.user != DEFAULT,
@@ -224,6 +223,14 @@ impl Node {
             self.gateway.unlisten(id);
             self.ended(id, out);
         }
+    }
+
+    /// Whether a command has to wait since this node has just joined, and takes `default` for the only user.
+    pub(super) fn awaits_users(&self, spec: &Spec) -> bool {
+        self.catalog().register().next() <= self.identity.node.0
+            && self.identity.life == 1
+            && spec.group != Group::Connection
+            && !matches!(spec.name, "info" | "multi" | "discard")
     }
 
     /// Sees to it that a snapshot of the catalog has the users as they are. A node that starts knows no more until a
@@ -299,9 +306,9 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if let Some(early) = self.too_early(Some(crate::level::USERS)) {
-            return self.refresh_or(now, id, args, early, out);
-        }
+        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::USERS)), out)? else {
+            return Ok(());
+        };
         let name = text(args.get(2));
         if name.is_empty() || name.contains(|c: char| c.is_whitespace() || c == '\0') {
             return Err(Reply::err("ERR Usernames can't contain spaces or null characters"));
@@ -313,8 +320,12 @@ impl Node {
                 Reply::err(format!("ERR Error in ACL SETUSER modifier '{}': {why}", text(&rule)))
             })?;
         }
-        let users = vec![(name, Some(user))];
-        self.change_catalog(now, id, (args, Reply::ok()), Change::Users { users }, out)
+        let before = self.catalog().user(&name).cloned().map(Box::new);
+        let change = match self.level >= crate::level::AMEND {
+            true => Change::Amend { name, before, user: Box::new(user) },
+            false => Change::Users { users: vec![(name, Some(user))] },
+        };
+        self.change_catalog(now, id, (args, Reply::ok()), change, out)
     }
 
     fn delete_users(
@@ -328,6 +339,7 @@ impl Node {
         if names.iter().any(|name| name == DEFAULT) {
             return Err(Reply::err("ERR The 'default' user cannot be removed"));
         }
+        let Some(args) = self.when_fresh(now, id, (args, None), out)? else { return Ok(()) };
         let there = names.iter().filter(|name| self.catalog().user(name).is_some()).count();
         if there == 0 {
             self.conn(id).reply(&Reply::Int(0));

@@ -3,8 +3,9 @@
 use super::keyspace::text;
 use super::{Busy, Owner, What};
 use crate::api::ConnId;
-use crate::catalog::{CATALOG_GROUP, Change, Served};
+use crate::catalog::{CATALOG_GROUP, Change, DEFAULT_GROUP, Served};
 use crate::contract;
+use crate::machine::LIFTED;
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
@@ -83,7 +84,10 @@ impl Node {
             let others =
                 self.catalog().nodes().iter().copied().filter(|it| *it != self.identity.node);
             let silent = others.filter(|node| !self.answers(now, *node)).collect();
-            Change::AlterWithout { name, contract, silent }
+            match self.level >= crate::level::AMEND {
+                true => Change::AlterAt { name, epoch: keyspace.epoch, contract, silent },
+                false => Change::AlterWithout { name, contract, silent },
+            }
         } else {
             Change::Alter { name, contract }
         };
@@ -124,15 +128,34 @@ impl Node {
         self.delete_replicas(now, &gone, out);
         self.leave_quorums(out);
         self.leave_dropped(now, out);
+        self.lift_fences(now, out);
+    }
+
+    /// Scripts in `default` get back the prefixes of keyspaces that were dropped or refused. Any replica may say so, at
+    /// any time: a later keyspace of that name has a later epoch.
+    fn lift_fences(&mut self, now: Now, out: &mut Effects<Node>) {
+        let keys = self.groups.get(&DEFAULT_GROUP).and_then(|it| it.machine.keys());
+        let Some(keys) = keys.filter(|_| self.level >= crate::level::LIFT) else { return };
+        let catalog = self.catalog();
+        let is_over = |(name, epoch): &(&str, u64)| {
+            *epoch <= catalog.epoch && catalog.get(name).is_none() && keys.fences.stands(name)
+        };
+        let lift = |(name, epoch)| Operation::Fence { name: [LIFTED, name].concat(), epoch };
+        let is_new = |it: &Operation| self.gateway.ops.values().all(|op| op.operation != *it);
+        let lifts: Vec<_> = keys.fences.iter().filter(is_over).map(lift).filter(is_new).collect();
+        for lift in lifts {
+            self.request(now, DEFAULT_GROUP, (Owner::Nobody, true, lift), out);
+        }
     }
 
     /// Requests to groups that are no more. What may have been done there is unknown, and its deadline will say so;
     /// who waits for an element may have none.
     fn leave_dropped(&mut self, now: Now, out: &mut Effects<Node>) {
         const ENDED: &str = "UNKNOWN outcome: the partition has ended while this waited";
-        // That of a declaration has none either, and nobody waits for it: `drive_declarations` begins anew.
+        // That of a declaration or split has none either, and nobody waits for it: its driver begins anew.
         let declaring = self.gateway.ops.iter().filter(|(_, op)| {
-            matches!(op.owner, Owner::Declaration(_)) && self.catalog().is_past(op.group)
+            matches!(op.owner, Owner::Declaration(_) | Owner::Reshard(_))
+                && self.catalog().is_past(op.group)
         });
         for number in declaring.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.gateway.take(number);

@@ -10,6 +10,9 @@ use super::pump::Known;
 use crate::api::ConnId;
 use crate::backup::{Export, Place};
 use crate::catalog::{CATALOG_GROUP, Change};
+use crate::contract::Contract;
+use crate::level::SEAL;
+use crate::machine::CLOSED;
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use crate::restore::Load;
@@ -23,9 +26,37 @@ const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000>
                      SESSION FROM token | SESSION OFF | EVIDENCE ON | OFF | LAST | BACKUP BEGIN keyspace | \
                      BACKUP CHUNK seq | BACKUP END | BACKUP LOG keyspace index term tail upto | \
                      BACKUP HOLD keyspace milliseconds | \
-                     RESTORE CREATE keyspace [clause ...] | RESTORE STATUS keyspace | \
+                     RESTORE CREATE keyspace [clause ...] | RESTORE CLOSE default | RESTORE STATUS keyspace | \
                      RESTORE CHUNK keyspace backup seq time part [part ...] | \
                      RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace | REBUILD keyspace";
+
+/// The backup that a connection makes.
+#[derive(Clone, Debug)]
+pub(crate) struct Begun {
+    group: GroupId,
+    backup: u64,
+    /// Which view its head was of. Older leaders do not say.
+    view: Option<Reply>,
+}
+
+impl Begun {
+    /// Refuses a chunk of another view than the head.
+    pub(super) fn admit(&mut self, reply: &Reply) -> Result<(), Reply> {
+        if reply.field("cluster").is_some() {
+            self.view = reply.field("view").cloned();
+        } else if reply.field("last").is_some() && reply.field("view") != self.view.as_ref() {
+            return Err(Reply::err("ERR backup: its view is gone: the leader changed as it began"));
+        }
+        Ok(())
+    }
+}
+
+fn restorable(contract: &Contract) -> Result<(), Reply> {
+    if crate::quorum::is_leaderless(contract.replication) {
+        return Err(Reply::err("ERR backups cannot be restored into a keyspace over quorums yet"));
+    }
+    Ok(())
+}
 
 fn number(args: &Args, at: usize) -> Result<u64, Reply> {
     let text = args.try_get(at).and_then(|arg| core::str::from_utf8(arg).ok());
@@ -74,10 +105,7 @@ impl Node {
         }
         if !backs_up && args.is(2, "create") {
             let (name, contract) = self.declarable(&args, 3)?;
-            if crate::quorum::is_leaderless(contract.replication) {
-                let text = "ERR backups cannot be restored into a keyspace over quorums yet";
-                return Err(Reply::err(text));
-            }
+            restorable(&contract)?;
             let needed = crate::level::needed(&contract, self.holders());
             if let Some(early) = self.too_early(needed.or(Some(crate::level::RESTORE))) {
                 return self.refresh_or(now, id, args, early, out);
@@ -85,6 +113,9 @@ impl Node {
             let change = Change::CreateSealed { name: name.clone(), contract };
             self.announce(now, id, (name, false, change), vec![args], out);
             return Ok(());
+        }
+        if !backs_up && args.is(2, "close") && args.get(3) == b"default" && args.len() == 4 {
+            return self.close_default(now, id, args, out);
         }
         let name = String::from_utf8_lossy(args.get(3)).into_owned();
         let opens = !backs_up && args.is(2, "open");
@@ -96,6 +127,20 @@ impl Node {
         } else {
             self.restore_step(now, id, (group, name), &args, out)
         }
+    }
+
+    /// Answered when this node knows that it is closed.
+    fn close_default(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        args: Args,
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
+        let Some(args) = self.when_fresh(now, id, (args, Some(SEAL)), out)? else { return Ok(()) };
+        self.catalog().get("default").map_or(Ok(()), |it| restorable(&it.contract))?;
+        let seal = Change::Seal { epoch: self.catalog().epoch };
+        self.change_catalog(now, id, (args, Reply::ok()), seal, out)
     }
 
     /// The group of a partition, if this node knows it. Of a keyspace with several: the catalog's, if `as_a_whole`.
@@ -163,10 +208,16 @@ impl Node {
         if self.catalog().is_sealed(whose(name)) {
             return Err(crate::restore::partial());
         }
+        if self.catalog().get(whose(name)).is_some_and(|it| it.reshard.is_some()) {
+            return Err(Reply::err(format!(
+                "TRYAGAIN keys of keyspace {} are changing hands",
+                whose(name)
+            )));
+        }
         let export = if args.is(2, "begin") && args.len() == 4 {
             let backup = self.rng.next_u64();
             self.end_backup(id, out);
-            self.conn(id).backup = Some((group, backup));
+            self.conn(id).backup = Some(Begun { group, backup, view: None });
             Export::Begin { backup }
         } else if args.is(2, "log") && args.len() == 8 {
             let (index, term, tail) = (number(&args, 4)?, number(&args, 5)?, number(&args, 6)?);
@@ -191,7 +242,7 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        let Some((group, backup)) = self.conn(id).backup else {
+        let Some(Begun { group, backup, .. }) = self.conn(id).backup else {
             return Err(Reply::err("ERR no backup was begun on this connection"));
         };
         if args.is(2, "end") {
@@ -217,9 +268,8 @@ impl Node {
         } else if args.is(2, "chunk") && args.len() >= 8 {
             let (backup, seq) = (number(args, 4)?, number(args, 5)?);
             let time = WallClock(number(args, 6)?);
-            let others = self.catalog().iter().filter(|k| seq == 0 && k.name != whose(&name));
-            let fences = others.map(|k| (k.name.clone(), k.epoch)).collect();
             let bytes: Vec<u8> = args.iter().skip(7).flatten().copied().collect();
+            let fences = self.fences_for(whose(&name), seq, &bytes)?;
             let load = Load::Chunk { backup, seq, time, fences, bytes: bytes.into() };
             (group, true, Operation::Load(load))
         } else if args.is(2, "whole") && args.len() == 6 {
@@ -230,10 +280,28 @@ impl Node {
         } else {
             return Err(Reply::err(USAGE));
         };
-        // The pieces are in the request: the command itself is kept only to be answered.
-        let command: Args = args.iter().take(4).collect();
-        self.relay(now, id, (group, write, operation), command, out);
+        self.relay(now, id, (group, write, operation), args.clone(), out);
         Ok(())
+    }
+
+    /// The fences that a chunk brings; refused if its keys are not for this keyspace.
+    fn fences_for(
+        &self,
+        keyspace: &str,
+        seq: u64,
+        chunk: &[u8],
+    ) -> Result<Vec<(String, u64)>, Reply> {
+        let catalog = self.catalog();
+        let others = catalog.iter().filter(|it| seq == 0 && it.name != keyspace);
+        let mut fences: Vec<_> = others.map(|it| (it.name.clone(), it.epoch)).collect();
+        if self.level >= SEAL.0 && catalog.is_sealed(keyspace) {
+            let is_foreign = |name: &str| name != keyspace && catalog.get(name).is_some();
+            // What cannot be read is refused by the group.
+            let mut parts = data::entries(chunk).into_iter().flatten().map_while(Result::ok);
+            parts.try_for_each(|part| crate::restore::reachable(&part, is_foreign))?;
+            fences.push((CLOSED.into(), catalog.epoch));
+        }
+        Ok(fences)
     }
 
     /// One request to one group, whose reply is the command's.
@@ -252,8 +320,8 @@ impl Node {
     /// The connection's backup is over, if it has one.
     pub(crate) fn end_backup(&mut self, id: ConnId, out: &mut Effects<Node>) {
         let backup = self.gateway.conns.get_mut(&id).and_then(|conn| conn.backup.take());
-        if let Some(backup) = backup {
-            self.abandon(backup, out);
+        if let Some(Begun { group, backup, .. }) = backup {
+            self.abandon((group, backup), out);
         }
     }
 }

@@ -190,7 +190,11 @@ impl Node {
         let sets = args.is(1, "set") && args.len() >= 4 && args.len().is_multiple_of(2);
         if let Some(classes) = self.notified_by(&args).filter(|_| sets) {
             let letters = classes?.to_string();
-            if letters != self.gateway.notified.to_string() {
+            if letters == self.gateway.notified.to_string() {
+                if self.when_fresh(now, id, (args.clone(), None), out)?.is_none() {
+                    return Ok(()); // Others may have set it otherwise.
+                }
+            } else {
                 if let Some(early) = self.too_early(Some(crate::level::SETTINGS)) {
                     return self.refresh_or(now, id, args, early, out);
                 }

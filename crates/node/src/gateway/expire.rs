@@ -110,6 +110,7 @@ false => self.no_quorum(now, busy.parts[nth].group),
             // Nobody can say what is new. Who looks for the cause needs what this node knows, now more than ever.
             let conn = self.conn(id);
             conn.fresh = true;
+            conn.is_unconfirmed = true;
             conn.requeue(busy.commands, None);
             self.gateway.ready.push_back(id);
             return;

@@ -86,7 +86,15 @@ impl Node {
         rows.extend(contract.warnings().into_iter().map(|text| ("note".into(), text)));
         rows.extend(self.movement(keyspace));
         if let Some(split) = split {
-            let sides = match sides(split, self.catalog().nodes()) {
+            if keyspace.partitions.iter().any(|it| it.move_underway().is_some()) {
+                rows.push((
+                    "moving".into(),
+                    "this is by its old replicas; the new ones may be needed too".into(),
+                ));
+            }
+            let mut all = self.catalog().nodes().to_vec();
+            all.extend(self.catalog().register().leaving());
+            let sides = match sides(split, &all) {
                 Ok(sides) => sides,
                 Err(why) => return Reply::err(format!("ERR {why}")),
             };

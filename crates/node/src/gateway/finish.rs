@@ -176,7 +176,9 @@ impl Node {
             What::Batch(_) => conn.reply_to_batch(busy),
             What::Dealt => conn.collect(busy),
             What::Relay { .. } => {
-                conn.reply_with_evidence(0, busy.parts[0].replies.first().unwrap_or(&Reply::Null));
+                let reply = busy.parts[0].replies.first().unwrap_or(&Reply::Null);
+                let refusal = conn.backup.as_mut().and_then(|it| it.admit(reply).err());
+                conn.reply_with_evidence(0, refusal.as_ref().unwrap_or(reply));
             }
             What::Exec { local, publishes } => {
                 let reply = self.executed(busy.parts, local, publishes, out);
@@ -235,6 +237,7 @@ impl Node {
         busy.what = What::Epoch { epoch: newest, fresh: true };
         busy.parts.clear();
         self.gateway.deadlines.insert((busy.deadline, id));
+        self.conn(id).is_unconfirmed = false;
         self.conn(id).busy = Some(busy);
         self.arm_deadlines();
         self.gateway.waiting.insert(id);

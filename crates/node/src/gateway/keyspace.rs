@@ -111,7 +111,7 @@ impl Node {
         } else if explains {
             self.explain(&text(args.get(2)), args.try_get(3).map(text).as_deref())
         } else {
-            self.show(now, &text(args.get(2)))
+            self.show(now, &text(args.get(2)), self.gateway.conns[&id].is_unconfirmed)
         };
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
         conn.fresh = false;
@@ -180,6 +180,10 @@ impl Node {
         commands: Vec<Args>,
         out: &mut Effects<Node>,
     ) {
+        if !implicit && self.catalog().hides_keys() && self.catalog().get(&name).is_none() {
+            // Once it is announced keys with its prefix wait for the count, and that for the whole copy.
+            return self.wait_for_catalog(now, id, commands);
+        }
         self.wait(now, id, What::Announce { name, implicit }, commands);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
@@ -255,6 +259,7 @@ impl Node {
         self.follow_nodes(now, out);
         self.follow_moves(now, out);
         self.follow_keyspaces(now, out);
+        self.save_users(out);
         self.follow_users(out);
         self.follow_keys();
         self.gateway.notified = self.catalog().notified();

@@ -169,6 +169,11 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
+        let mut queued = conn.multi.iter().flat_map(|multi| &multi.commands);
+        if !core::mem::take(&mut conn.fresh) && queued.any(|(spec, _)| spec.name == "flushall") {
+            self.refresh(now, id, args, out); // As it does by itself.
+            return Ok(());
+        }
         let multi = conn.multi.take().expect("EXEC within MULTI");
         let watches = core::mem::take(&mut conn.watches);
         if multi.broken {

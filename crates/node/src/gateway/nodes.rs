@@ -74,6 +74,7 @@ impl Node {
         let rest = args.len() - usize::from(cancel || preview);
         let node = |at| number(args.get(at));
         let change = match rest {
+            2 if args.is(1, "leave") && cancel => NodeChange::Stay { node: self.identity.node },
             2 if args.is(1, "leave") => NodeChange::Leave { node: self.identity.node, heir: None },
             2 if args.is(1, "rebalance") => NodeChange::Balance { wanted: !cancel },
             3 if args.is(1, "decommission") && cancel => NodeChange::Stay { node: node(2)? },
@@ -101,6 +102,11 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         match change {
+            NodeChange::Leave { heir: Some(heir), .. }
+                if self.catalog().register().leaving().any(|it| it == heir) =>
+            {
+                return Err(Reply::err(format!("ERR node {heir} is leaving itself")));
+            }
             NodeChange::Leave { node, heir: Some(_) } => self.replaceable(now, node)?,
             NodeChange::Leave { node, .. } => self.movable(now, node)?,
             _ => {}
@@ -111,8 +117,8 @@ impl Node {
                 return Err(Reply::err(format!("ERR {why}")));
             }
             let up = |node| node == self.identity.node || self.answers(now, node);
-            let (first, is_all) = then.planned(&up);
-            let more = (!is_all).then(|| Reply::simple("and more"));
+            let (first, rest) = then.planned(&up);
+            let more = rest.map(Reply::simple);
             let rows = first.iter().map(|planned| self.planned_row(planned)).chain(more).collect();
             self.conn(id).reply(&Reply::Array(rows));
             return Ok(());
@@ -139,9 +145,9 @@ impl Node {
         let up = |at: NodeId| at == self.identity.node || self.answers(now, at);
         let held = self.catalog().partitions().map(|(_, partition)| partition);
         for partition in held.filter(|it| it.replica_on(node).is_some()) {
-            let of = partition.members.len();
+            let of = partition.serving().len();
             let heard = partition
-                .members
+                .serving()
                 .iter()
                 .filter(|(_, at)| up(*at) && !partition.is_damaged(partition.serving(), *at))
                 .count();

@@ -42,6 +42,7 @@ impl Node {
             numbers: Default::default(),
             evidence: None,
             backup: None,
+            is_unconfirmed: false,
             tracking: None,
             listens: Default::default(),
             queue: Default::default(),
@@ -181,6 +182,10 @@ impl Node {
         if !conn.authenticated && !matches!(spec.name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::err("NOAUTH Authentication required."));
         }
+        if self.awaits_users(spec) {
+            self.wait_for_catalog(now, id, vec![args]);
+            return Ok(());
+        }
         if self.catalog().has_users() {
             self.permit(now, id, spec, &args)?;
         }
@@ -232,6 +237,11 @@ impl Node {
             Route::Undeclared(name) => self.undeclared(now, id, name, (spec, args), out),
             Route::Pure(name) => {
                 self.mix(now, id, name, vec![args], out);
+                Ok(())
+            }
+            // No group can tell that a keyspace is missing.
+            Route::Many(..) if spec.name == "flushall" && !conn.fresh => {
+                self.refresh(now, id, args, out);
                 Ok(())
             }
             Route::Many(groups, merge) => {
@@ -399,6 +409,7 @@ impl Node {
 impl Conn {
     /// An error reply; within MULTI it also spoils the transaction.
     fn refused(&mut self, error: &Reply) {
+        self.fresh = false;
         if let Some(multi) = &mut self.multi {
             multi.broken = true;
         }
@@ -411,7 +422,7 @@ impl Conn {
             self.multi = None;
             self.watches.clear();
         }
-        self.reply(error);
+        self.refused(error);
     }
 
     /// Puts commands back to the front of the queue.

@@ -126,6 +126,8 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
                 it.name
             )));
         }
+        // Others that are being restored are as if they were declared later.
+        catalog.get("default").map_or(Ok(()), |it| serves(catalog, it))?;
         if catalog.reshards().next().is_some() {
             return Ok(Route::Soon);
         }

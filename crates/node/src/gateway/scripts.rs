@@ -84,7 +84,10 @@ impl Node {
         let (_, args) = self.with_text((spec, args.clone()));
         let home = self.catalog().served_by(group);
         let alone = home.is_none_or(|(keyspace, _)| keyspace.partitions.len() == 1);
+        let name = home.map(|(keyspace, _)| keyspace.name.as_str());
+        let is_own = || data::command_keys(&args).any(|key| data::keyspace_of(key) == name);
         let reach = match (alone, group) {
+            (false, _) if self.level >= crate::level::OWN_TAGS && is_own() => Reach::TaggedOwn,
             (false, _) => Reach::Tagged,
             (true, DEFAULT_GROUP) => Reach::Free,
             (true, _) => Reach::Near,

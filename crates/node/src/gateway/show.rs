@@ -22,7 +22,7 @@ pub(super) fn damaged(partition: &Partition) -> Option<String> {
 
 impl Node {
     /// A keyspace by its name, or one of several partitions by its own.
-    pub(super) fn show(&self, now: Now, name: &str) -> Reply {
+    pub(super) fn show(&self, now: Now, name: &str, is_unconfirmed: bool) -> Reply {
         let Some((keyspace, partition)) = self.catalog().named(name) else {
             return Reply::err(format!("ERR no such keyspace: {name}"));
         };
@@ -38,12 +38,19 @@ impl Node {
         } else if let Some(partition) = partition {
             rows.extend(self.details(now, partition));
         } else {
+            rows.push(("epoch".into(), Reply::int(keyspace.epoch)));
             rows.push(("partitions".into(), Reply::int(keyspace.partitions.len())));
             let each = |it: &Partition| row(&it.name, self.summary(it));
             rows.extend(keyspace.partitions.iter().map(each));
         }
         rows.push(row("cap", contract.cap().to_string()));
         rows.push(row("pacelc", contract.pacelc()));
+        if is_unconfirmed {
+            rows.push(row(
+                "unconfirmed",
+                "the catalog does not answer: this is what the node heard last",
+            ));
+        }
         Reply::Map(rows.into_iter().map(|(key, value)| (Reply::bulk(key), value)).collect())
     }
 

@@ -51,7 +51,7 @@ impl Merge {
     }
 
     /// What a group is asked whose keys are at these places of the command.
-    pub(super) fn share(self, args: &Args, keys: &[usize]) -> Operation {
+    pub(crate) fn share(self, args: &Args, keys: &[usize]) -> Operation {
         match self {
             Merge::Draw => batch(&[core::iter::once("DBSIZE").collect(), args.clone()]),
             _ if keys.is_empty() => batch(core::slice::from_ref(args)),
@@ -93,7 +93,12 @@ impl Merge {
                 ));
             }
             // Nothing was done there; but elsewhere it was, or may have been.
-            let partly = write && denies(error) && !replies.clone().all(denies);
+            let is_open =
+                |it: &Reply| matches!(it, Reply::Error(text) if text.starts_with("UNKNOWN"));
+            let elsewhere = done > 0
+                || replies.clone().any(is_open)
+                || denies(error) && !replies.clone().all(denies);
+            let partly = write && elsewhere && !is_open(error);
             return if partly { partly_done(error) } else { error.clone() };
         }
         match self {

@@ -227,7 +227,9 @@ impl Node {
         // Only what a replica here will hear of.
         let follows = |group: &GroupId| {
             let full = self.groups.get(group).filter(|group| !group.info.is_witness());
-            full.is_some_and(|group| group.leader_node().is_some())
+            // A learner does not miss its leader.
+            let voter = full.filter(|group| group.raft.configuration().votes(group.info.replica));
+            voter.is_some_and(|group| group.leader_node().is_some())
         };
         for read in tracking.asked.iter().filter(|(group, _)| follows(group)) {
             tracked.readers.entry(read.clone()).or_default().insert(id);
@@ -290,6 +292,11 @@ impl Node {
         let tracked = &self.gateway.tracked;
         let first = tracked.readers.range((group, Bytes::default())..).next();
         !tracked.prefixes.is_empty() || first.is_some_and(|((of, _), _)| *of == group)
+    }
+
+    /// The same, of any group.
+    pub(crate) fn tracks_any(&self) -> bool {
+        !self.gateway.tracked.prefixes.is_empty() || !self.gateway.tracked.readers.is_empty()
     }
 
     /// Keys of a group were changed by one entry of its log.

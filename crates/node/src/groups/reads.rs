@@ -174,7 +174,9 @@ impl Node {
             let outcome = self.lead_at(now, id, (node, begun), out);
             return self.answer_read(now, id, read.asker, outcome, out);
         }
-        if let Operation::Export(export) = &read.body.operation {
+        if let Operation::Export(export) = &read.body.operation
+            && group.machine.stale(&read.body).is_none()
+        {
             let (asker, export) = (read.asker, export.clone());
             group.reads.remove(&context);
             let outcome = self.export(now, id, &export);

@@ -5,6 +5,9 @@ use alloc::collections::BTreeMap;
 /// The name whose fence closes a group: no keyspace has it. From its epoch on everything belongs elsewhere.
 pub(crate) const CLOSED: &str = "";
 
+/// Before a name, which never begins so: the keyspace that it was fenced for, up to this epoch, is gone.
+pub(crate) const LIFTED: &str = "-";
+
 /// Which prefixes belong to other keyspaces, and since which epoch. `default` has one for every keyspace that was
 /// ever declared, and looks here at each request: the newest is known without a look at all.
 #[derive(Clone, Debug, Default)]
@@ -28,9 +31,14 @@ impl Fences {
         self.newest = self.newest.max(epoch);
     }
 
-    /// Whether `name` was ever fenced.
-    pub(crate) fn has(&self, name: &str) -> bool {
-        self.by_name.contains_key(name)
+    /// Whether keys with this prefix may live elsewhere, whoever asks.
+    pub(crate) fn stands(&self, name: &str) -> bool {
+        data::is_name(name) && self.by_name.get(name) > self.by_name.get(&[LIFTED, name].concat())
+    }
+
+    /// Each name with its epoch.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.by_name.iter().map(|(name, epoch)| (name.as_str(), *epoch))
     }
 
     /// Since when `name` is fenced, if that is news to a request that was routed by `epoch`.

@@ -295,7 +295,8 @@ fn keyspace(
 ) -> Result<State, WireError> {
     db.set_removals(removals)?;
     let waiters = Waiters::default();
-    fences.keys().for_each(|name| db.set_foreign(name));
-    let keys = Keys { db, fences: Fences::from(fences), loading, moved, waiters };
+    let fences = Fences::from(fences);
+    fences.iter().for_each(|(name, _)| db.set_foreign(name, fences.stands(name)));
+    let keys = Keys { db, fences, loading, moved, waiters };
     Ok(State::Keyspace(Box::new(keys)))
 }

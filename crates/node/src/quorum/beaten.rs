@@ -2,8 +2,7 @@
 //! if somebody wants them.
 
 use crate::api::ConnId;
-use crate::gateway::What;
-use crate::message::GroupId;
+use crate::gateway::{Route, What};
 use crate::proposal::{Item, Operation};
 use crate::state::Node;
 use leaderless::{Beaten, Leaderless};
@@ -29,18 +28,17 @@ impl Node {
         let name = String::from_utf8_lossy(args.get(2)).into_owned();
         let owned = self.owned_here(&name)?;
         if !replays {
-            let count: u64 = owned.iter().map(|(_, core)| core.beaten().0).sum();
-            let rows =
-                owned.iter().flat_map(|(_, core)| core.beaten().1.map(|it| row(core, it, now)));
+            let count: u64 = owned.iter().map(|core| core.beaten().0).sum();
+            let rows = owned.iter().flat_map(|core| core.beaten().1.map(|it| row(core, it, now)));
             let reply = Reply::Array(core::iter::once(Reply::int(count)).chain(rows).collect());
             self.conn(id).reply(&reply);
             return Ok(());
         }
         let wanted = String::from_utf8_lossy(args.get(4)).into_owned();
-        let all = owned.iter().flat_map(|(group, core)| core.beaten().1.map(|it| (*group, it)));
-        let found: Vec<_> = all.filter(|(_, it)| format!("{:?}", it.dot) == wanted).collect();
-        let (group, Beaten { key, version, .. }) = match found[..] {
-            [(group, it)] => (group, it.clone()),
+        let all = owned.iter().flat_map(|core| core.beaten().1);
+        let found: Vec<_> = all.filter(|it| format!("{:?}", it.dot) == wanted).collect();
+        let Beaten { key, version, .. } = match found[..] {
+            [it] => it.clone(),
             [] => {
                 return Err(Reply::err(format!(
                     "ERR no write {wanted} among the last that lost in {name}"
@@ -53,8 +51,23 @@ impl Node {
                 )));
             }
         };
-        let value = version.value.expect("only values are kept");
-        let set: Args = [&b"SET"[..], &key, &value].into_iter().collect();
+        let value = version
+            .at(now.wall)
+            .ok_or_else(|| Reply::err(format!("ERR write {wanted} has expired")))?;
+        let expires = version.expires.map(|at| at.millis().to_string());
+        let until = expires.iter().flat_map(|at| [b"PXAT", at.as_bytes()]);
+        let set: Args = [&b"SET"[..], &key, value].into_iter().chain(until).collect();
+        // The key may have changed hands since.
+        let keyspace = name.split('/').next().unwrap_or_default();
+        let group = match self.route_of(keyspace, data::lookup(b"set").expect("in the table"), &set)
+        {
+            Route::One(group) => group,
+            Route::Refused(error) => return Err(error),
+            _ => {
+                self.wait_for_catalog(now, id, vec![args]);
+                return Ok(());
+            }
+        };
         self.wait(now, id, What::Relay { write: true }, vec![args]);
         let operation = Operation::Batch(vec![Item::Command(set)]);
         self.send_parts(now, id, true, vec![(group, Vec::new(), operation)], out);
@@ -62,16 +75,16 @@ impl Node {
     }
 
     /// The partitions of a keyspace where the latest wins, or the one that is named, as far as this node owns them.
-    fn owned_here(&self, name: &str) -> Result<Vec<(GroupId, &Leaderless)>, Reply> {
+    fn owned_here(&self, name: &str) -> Result<Vec<&Leaderless>, Reply> {
         let meant = |it: &str| it == name || it.split_once('/').is_some_and(|(all, _)| all == name);
         let members = self.quorums.members.iter().filter(|(_, it)| meant(&it.info.keyspace.name));
-        let cores: Vec<(GroupId, &Leaderless)> =
-            members.filter_map(|(id, member)| Some((*id, member.core.versions()?))).collect();
-        let Some((_, first)) = cores.first() else {
+        let cores: Vec<&Leaderless> =
+            members.filter_map(|(_, member)| member.core.versions()).collect();
+        let Some(first) = cores.first() else {
             return Err(Reply::err(format!("ERR {name} is no keyspace with REPLICATION quorum")));
         };
         let owners: Vec<String> = first.members().owners.iter().map(|id| id.to_string()).collect();
-        let owned: Vec<_> = cores.into_iter().filter(|(_, core)| core.is_owner()).collect();
+        let owned: Vec<_> = cores.into_iter().filter(|core| core.is_owner()).collect();
         if owned.is_empty() {
             let owners = owners.join(", ");
             return Err(Reply::err(format!("ERR ask an owner of {name}: node {owners}")));

@@ -149,9 +149,9 @@ impl Quorums {
         self.members.contains_key(&id)
     }
 
-    /// In which order SCAN finds keys in these groups: each has a hash of its own.
+    /// In which order SCAN finds keys in these groups: each kind has a hash of its own. Some may be gone by now.
     pub(crate) fn order(&self, mut groups: impl Iterator<Item = GroupId>) -> fn(&[u8]) -> u64 {
-        if groups.all(|id| self.holds(id)) { leaderless::hash } else { storage::hash_of }
+        if groups.any(|id| self.holds(id)) { leaderless::hash } else { storage::hash_of }
     }
 
     /// Their groups.

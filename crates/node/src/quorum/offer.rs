@@ -26,6 +26,7 @@ pub(super) enum Offer {
 
 pub(super) const READS_THEN_WRITES: &str =
     "it reads and then writes: of two at once, at two replicas, one would be lost";
+const SCRIPTS: &str = "a script sees one state of all keys, and there is none";
 const NO_KEY: &str = "it is about no key of its own";
 const WHOLE: &str =
     "a register is written as a whole; to read and write as one step takes consensus";
@@ -36,6 +37,7 @@ pub(super) fn of_versions(spec: &Spec) -> Offer {
     match (spec.run, spec.name) {
         (_, "scan" | "keys" | "dbsize" | "randomkey") => Offer::Walks,
         (_, "flushdb" | "flushall") => Offer::Clears,
+        (Run::Read(_), _) if spec.group == Group::Scripting => Offer::Refused(SCRIPTS),
         (Run::Read(_), _) if !spec.keys.is_empty() && !spec.is_etcd() => Offer::Reads,
         (Run::Write(_), "set" | "setex" | "psetex") => Offer::Sets,
         (Run::Write(_), "del" | "unlink") => Offer::Deletes,

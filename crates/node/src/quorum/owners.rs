@@ -14,6 +14,7 @@ use crate::proposal::Operation;
 use crate::state::{Node, Timer};
 use alloc::string::String;
 use leaderless::{Members, Request};
+use protocol::quorum::majority;
 use protocol::{Effects, Input};
 use stdx::{NodeId, Now};
 
@@ -96,9 +97,17 @@ impl Node {
             let stays = |owner: NodeId| it.to.iter().any(|(_, node)| *node == owner);
             let core = member.core.versions().expect("it learns");
             // Whoever leaves and is silent is not waited for: should it come back, it brings home what it knows.
-            let met = |owner| core.has_met(owner) || !stays(owner) && !self.answers(now, owner);
             let owners = member.info.owners();
-            if owners.iter().all(met) && owners.iter().any(|owner| core.has_met(owner)) {
+            let count = owners.iter().filter(|owner| core.has_met(*owner)).count();
+            // Nor is one whose turn comes next, or two that are lost would wait for each other.
+            let is_next = |owner| {
+                !self.catalog().register().is_member(owner) && count >= majority(owners.len())
+            };
+            let met = |owner| {
+                core.has_met(owner)
+                    || (!stays(owner) || is_next(owner)) && !self.answers(now, owner)
+            };
+            if owners.iter().all(met) && count > 0 {
                 done.push((partition.group, partition.name.clone(), it.epoch));
             }
         }

@@ -197,7 +197,9 @@ impl Plan {
             },
         };
         let (saw, acks) = (self.options.saw.clone(), self.options.acks.unwrap_or(w.into()));
-        let (after, beats) = Default::default();
+        let beats =
+            if let Task::Walk(walk) = &self.task { walk.seen.clone() } else { Default::default() };
+        let after = Default::default();
         Request::Write { context, key, value, expires, saw, after, beats, acks }
     }
 

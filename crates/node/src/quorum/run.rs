@@ -118,7 +118,7 @@ pub(super) enum Answer {
         basis: Basis,
     },
     /// Where the next keys begin, and these.
-    Listed(Option<u64>, Vec<Bytes>),
+    Listed(Option<u64>, Vec<Bytes>, Dots),
     Failed(Failure),
 }
 
@@ -384,8 +384,8 @@ impl Node {
             Output::Read { context, known, holders, age } => {
                 (context, Answer::Known(known, Basis::Standing(holders, age)))
             }
-            Output::Listed { context, next, keys, .. } => {
-                (context, Answer::Listed(next, self.without_strays(group, keys)))
+            Output::Listed { context, next, keys, seen } => {
+                (context, Answer::Listed(next, self.without_strays(group, keys), seen))
             }
             Output::Written { context, replaced, dot, holders, .. } => {
                 (context, Answer::Written { replaced, basis: Basis::Dot(dot, holders) })

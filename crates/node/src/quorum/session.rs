@@ -28,7 +28,7 @@ wire_enum!(Sessions, version 1 { 1 => Of { chosen, met } });
 
 const USAGE: &str = "ERR usage: ATOLL SESSION ON [ryw] [mr] [mw] [wfr] | TOKEN | FROM token | OFF";
 
-/// A token with more ranges was not made here.
+/// A token with more ranges for one partition was not made here.
 const MOST: usize = 4096;
 
 impl Sessions {
@@ -48,8 +48,7 @@ impl Sessions {
         let bytes = token.chunks(2).map(digits).collect::<Option<Vec<u8>>>()?;
         let sessions: Sessions = wire::decode_all(&bytes).ok()?;
         let Sessions::Of { met, .. } = &sessions;
-        let ranges: usize = met.values().map(Session::ranges).sum();
-        (ranges <= MOST).then_some(sessions)
+        met.values().all(|it| it.ranges() <= MOST).then_some(sessions)
     }
 }
 
@@ -122,7 +121,8 @@ impl Node {
                 *floor = self.floor_of(number, group);
             }
             (true, Request::Write { after, beats, .. }) => {
-                (*after, *beats) = (self.past_of(number, group), self.beats_of(number, group));
+                *after = self.past_of(number, group);
+                beats.merge(&self.beats_of(number, group));
             }
             _ => {}
         }

@@ -4,6 +4,7 @@
 
 use super::plan::{Plan, Task, at};
 use super::run::Answer;
+use clock::Dots;
 use data::{Db, Spec};
 use stdx::{Bytes, Now};
 use wire::resp::{Args, Reply};
@@ -23,6 +24,8 @@ pub(super) struct Walk {
     count: u64,
     /// Whether its keys are being deleted just now.
     deletes: bool,
+    /// What those had seen who named them: a replica that has seen less would leave values standing.
+    pub(super) seen: Dots,
 }
 
 /// What stands for the key that such a command does not name.
@@ -31,15 +34,21 @@ pub(super) fn anywhere() -> Vec<Bytes> {
 }
 
 impl Walk {
-    /// An error if its cursor is none.
+    /// An error if its cursor is none, or it would delete with words that mean nothing.
     pub(super) fn of(spec: &Spec, args: &Args) -> Result<Walk, Reply> {
         let cursor = || core::str::from_utf8(args.get(1)).ok()?.parse::<u64>().ok();
         let first = match spec.name {
             "scan" => cursor().ok_or_else(|| Reply::err("ERR invalid cursor"))?,
+            "flushdb" | "flushall" => {
+                match data::execute(&mut Db::default(), Default::default(), args) {
+                    error @ Reply::Error(_) => return Err(error),
+                    _ => 0,
+                }
+            }
             _ => 0,
         };
         let (args, next, found) = (args.clone(), Some(first), Vec::new());
-        Ok(Walk { args, next, found, count: 0, deletes: false })
+        Ok(Walk { args, next, found, count: 0, deletes: false, seen: Dots::default() })
     }
 
     /// Whether it deletes what it finds.
@@ -76,11 +85,11 @@ impl Walk {
 
     /// The core has answered all that it was asked. The keys to ask about next; none if it is through.
     pub(super) fn goes_on(&mut self, answers: &mut [Option<Answer>]) -> Option<Vec<Bytes>> {
-        if let Some(Some(Answer::Listed(next, keys))) = answers.first_mut() {
+        if let Some(Some(Answer::Listed(next, keys, seen))) = answers.first_mut() {
             let keys = core::mem::take(keys);
             self.next = *next;
             if self.clears() && !keys.is_empty() {
-                self.deletes = true;
+                (self.deletes, self.seen) = (true, core::mem::take(seen));
                 return Some(keys);
             }
             self.count += keys.len() as u64;

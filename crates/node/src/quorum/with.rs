@@ -48,8 +48,7 @@ impl Node {
                         true => args.clone(), // It is about all keys.
                         false => args.iter().take(at + 1).chain(own).collect(),
                     };
-                    let operation = Operation::Batch(vec![Item::Command(words)]);
-                    (group, keys, operation)
+                    (group, keys, merge.share(&words, &[]))
                 };
                 let parts = groups.into_iter().map(share).collect();
                 self.wait(now, id, What::Spread(merge, None), vec![command]);

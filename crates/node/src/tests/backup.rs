@@ -593,3 +593,74 @@ fn what_a_table_on_disk_has_refused_is_not_done_by_its_backup() {
     let end = trio.add(0, "default", &mut taken, at).unwrap();
     assert_eq!(taken.at(end).unwrap().keys(), 1);
 }
+
+#[test]
+fn the_head_of_one_leader_is_not_followed_by_the_keys_of_the_next() {
+    let mut trio = Trio::after(&["SET a 1", "KEYSPACE LEADER default TO 2"]);
+    trio.run(0, 1, &["HELLO 3"]);
+    trio.commands(0, 1, &["ATOLL BACKUP BEGIN default"]);
+    trio.turn();
+    let begins =
+        trio.mail.iter().find(|(.., it)| matches!(it.content, crate::Content::Read { .. }));
+    let (from, _, again) = begins.cloned().expect("it is forwarded");
+    trio.turns(100);
+    trio.does(&["INCR a", "KEYSPACE LEADER default TO 3"]);
+    trio.mail.push_back((from, NodeId(3), again));
+    trio.turns(100);
+    let said = trio.run(0, 1, &["ATOLL BACKUP CHUNK 1"]);
+    assert!(said.ends_with("the leader changed as it began"), "{said}");
+}
+
+#[test]
+fn a_node_that_has_missed_a_split_backs_up_no_half() {
+    let mut trio = Trio::after(&["MSET a 1 z 1"]);
+    let mut taken = trio.backup(2, "default", |_| ()).unwrap();
+    trio.without_the_third(&["KEYSPACE SPLIT default AT m", "PING"]);
+    trio.stop_the_catalog();
+    let at = taken.index;
+    assert!(trio.add(2, "default", &mut taken, at).unwrap_err().contains("CLUSTERDOWN"));
+    assert!(trio.begin(2, 2, "default").unwrap_err().contains("CLUSTERDOWN"));
+    assert_eq!(trio.backup(0, "default/0", |_| ()).unwrap().keys, 1, "who knows needs no catalog");
+}
+
+#[test]
+fn half_a_restore_is_not_added_to_a_backup() {
+    let (mut taken, mut trio) = source("default");
+    trio.run(0, 1, &["FLUSHDB"]);
+    let at = taken.index;
+    assert_eq!(
+        trio.call(0, 1, pieces(taken.at(at).unwrap(), "default", 9).remove(0)),
+        Reply::Int(1)
+    );
+    assert!(trio.add(1, "default", &mut taken, at).unwrap_err().contains("being restored"));
+}
+
+#[test]
+fn a_default_that_is_closed_is_neither_split_nor_served_by_any_node() {
+    let (taken, _) = source("default");
+    let mut trio = Trio::after(&[]);
+    trio.without_the_third(&["ATOLL RESTORE CLOSE default"]);
+    trio.cut = Some(NodeId(3));
+    for line in ["KEYSPACE SPLIT default AT m", "FLUSHALL", "GET k1"] {
+        assert!(trio.run(0, 1, &[line]).contains("being restored"), "{line}");
+    }
+    for piece in pieces(taken.at(taken.index).unwrap(), "default", 9) {
+        assert!(!trio.call(0, 1, piece).is_error());
+    }
+    trio.cut = None;
+    trio.stop_the_catalog();
+    assert!(trio.run(2, 1, &["STRLEN k1"]).starts_with('-'), "others may not be filled yet");
+    trio.loses = |_| false;
+    trio.does(&["ATOLL RESTORE OPEN default"]);
+    assert_eq!(trio.run(2, 1, &["STRLEN k1"]), ":101");
+}
+
+#[test]
+fn keys_with_the_prefix_of_a_keyspace_are_restored_once_that_is_gone() {
+    let (taken, _) = source("account");
+    let mut trio = Trio::after(&["KEYSPACE CREATE account", "ATOLL RESTORE CLOSE default"]);
+    let pieces = pieces(taken.at(taken.index).unwrap(), "default", 9);
+    assert!(word(&trio.call(0, 1, pieces[0].clone())).contains("unreachable"));
+    trio.does(&["KEYSPACE DROP account"]);
+    pieces.into_iter().for_each(|piece| assert!(!trio.call(0, 1, piece).is_error()));
+}

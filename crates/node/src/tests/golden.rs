@@ -204,6 +204,24 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ("names", Operation::Names { keyspace: keyspace(), slice: range(), at: 7, bytes: 9 }),
         ("discard", Operation::Discard { epoch, keys: vec![bytes("k")], last: true }),
         ("tally", Operation::Tally { keyspace: keyspace(), beside: range(), at: 7 }),
+        ("seal", Operation::Catalog(Box::new(Change::Seal { epoch }))),
+        (
+            "amend",
+            Operation::Catalog(Box::new(Change::Amend {
+                name: "u".into(),
+                before: None,
+                user: Box::default(),
+            })),
+        ),
+        (
+            "alter at",
+            Operation::Catalog(Box::new(Change::AlterAt {
+                name: keyspace(),
+                epoch,
+                contract: parted(),
+                silent: Vec::new(),
+            })),
+        ),
         ("damaged", damaged()),
         (
             "alter without",

@@ -155,3 +155,8 @@ fn both_sides_of_a_cut_go_on_where_that_was_chosen() {
     assert!(all.contains("few") && all.contains("many") && !all.contains("both"), "{all}");
     assert_eq!(ask(&mut cluster, few, "GET a"), "$1 2");
 }
+
+#[test]
+fn a_scan_misses_no_key_though_a_partition_that_has_answered_is_merged_away() {
+    assert_eq!(run(103_008, true, Planted::NONE).err(), None);
+}

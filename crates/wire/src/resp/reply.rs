@@ -105,6 +105,13 @@ impl Reply {
         matches!(self, Reply::Error(_))
     }
 
+    /// What a map has under this name.
+    pub fn field(&self, name: &str) -> Option<&Reply> {
+        let Reply::Map(rows) = self else { return None };
+        let is_it = |key: &Reply| matches!(key, Reply::Bulk(key) if **key == *name.as_bytes());
+        rows.iter().find(|(key, _)| is_it(key)).map(|(_, value)| value)
+    }
+
     fn kind(&self) -> u8 {
         match self {
             Reply::Simple(_) => 1,

@@ -56,6 +56,9 @@ pub(crate) fn answer(reply: &Reply) -> (Answer, Option<&str>) {
     match reply {
         Reply::Error(text) => (Err(Error::of(text)), Some(text)),
         Reply::Null | Reply::NullArray => (Ok(Found::Nothing), None),
+        Reply::Array(all) if !all.is_empty() && all.iter().all(|it| *it == Reply::Null) => {
+            (Ok(Found::Nothing), None)
+        }
         _ => (Ok(Found::Something), None),
     }
 }

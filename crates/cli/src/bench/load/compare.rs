@@ -27,6 +27,16 @@ pub(crate) enum Judgement {
 }
 
 impl Judgement {
+    /// Seconds say nothing of a ratio of whole runs that they do not come near, as after one long stall.
+    fn of(self, ratio: f64) -> Judgement {
+        match self {
+            Judgement::Noise(low, high) if low <= 0.0 || !(low..=high).contains(&ratio) => {
+                Judgement::Unknown
+            }
+            other => other,
+        }
+    }
+
     pub(crate) fn text(&self) -> String {
         match self {
             Judgement::Noise(low, high) => format!("within the noise ({low:.2} to {high:.2})"),
@@ -110,16 +120,20 @@ pub(crate) fn lines(a: &Run, b: &Run) -> Vec<Line> {
         judge(&rates(a), &rates(b)).text(),
     ]];
     let (of_a, of_b) = (a.latency(), b.latency());
-    for (name, quantile) in QUANTILES {
+    for (name, quantile) in QUANTILES.into_iter().filter(|_| !of_a.is_empty() && !of_b.is_empty()) {
         let value: fn(&SecondOf) -> Option<u64> = match name {
             "p50" => |second| second.p50,
             "p99" => |second| second.p99,
             "p99.9" => |second| second.p999,
             _ => |_| None,
         };
-        let judged = judge(&of_seconds(a, value), &of_seconds(b, value)).text();
+        let judged = judge(&of_seconds(a, value), &of_seconds(b, value));
         let (first, second) = (of_a.value_at_quantile(quantile), of_b.value_at_quantile(quantile));
-        let judged = if matches!(name, "p50" | "p99" | "p99.9") { judged } else { String::new() };
+        let judged = if matches!(name, "p50" | "p99" | "p99.9") {
+            judged.of(second as f64 / first as f64).text()
+        } else {
+            String::new()
+        };
         let ratio = ratio(first as f64, second as f64);
         lines.push([format!("latency {name}"), span(first), span(second), ratio, judged]);
     }
@@ -135,7 +149,7 @@ pub(crate) fn lines(a: &Run, b: &Run) -> Vec<Line> {
 }
 
 /// Settings in which the runs differ, one sentence each.
-pub(crate) fn differences(a: &Run, b: &Run) -> Vec<String> {
+fn differences(a: &Run, b: &Run) -> Vec<String> {
     let names =
         a.settings.keys().chain(b.settings.keys().filter(|name| !a.settings.contains_key(*name)));
     let of =
@@ -144,6 +158,14 @@ pub(crate) fn differences(a: &Run, b: &Run) -> Vec<String> {
         .filter(|name| of(a, name) != of(b, name))
         .map(|name| format!("{name}: {} and {}", of(a, name), of(b, name)))
         .collect()
+}
+
+/// How the runs differ, and what each one's own report warns of.
+pub(crate) fn notes(a: &Run, b: &Run) -> Vec<String> {
+    let differ = differences(a, b).into_iter().map(|what| format!("the runs differ in {what}"));
+    let own =
+        |(nth, run)| report::warnings(run).into_iter().map(move |it| format!("run {nth}: {it}"));
+    differ.chain([(1, a), (2, b)].into_iter().flat_map(own)).collect()
 }
 
 /// How "within the noise" was found, for whoever reads the comparison.
@@ -165,8 +187,8 @@ pub(crate) fn text(a: &Run, b: &Run, names: [&str; 2]) -> String {
         names[1],
         report::settings(b)
     );
-    for difference in differences(a, b) {
-        let _ = writeln!(text, "the runs differ in {difference}");
+    for note in notes(a, b) {
+        let _ = writeln!(text, "{note}");
     }
     let _ = write!(text, "\n{}\n{JUDGED}\n", report::table(&columns(["1", "2"]), &rows));
     text

@@ -44,8 +44,6 @@ pub(crate) fn comparison(a: &Run, b: &Run, names: [&str; 2]) -> String {
         names[1],
         report::settings(b)
     );
-    let differ =
-        compare::differences(a, b).into_iter().map(|what| format!("the runs differ in {what}"));
     let runs = [("1", a), ("2", b)];
     let median: Value = |second| second.p50;
     let tail: Value = |second| second.p99;
@@ -58,7 +56,7 @@ pub(crate) fn comparison(a: &Run, b: &Run, names: [&str; 2]) -> String {
     sheet(&Sheet {
         title: "atoll bench: two runs beside each other".into(),
         about,
-        notes: differ.chain([compare::JUDGED.to_owned()]).collect(),
+        notes: compare::notes(a, b).into_iter().chain([compare::JUDGED.to_owned()]).collect(),
         tables: vec![Table {
             title: String::new(),
             head: compare::columns(["1", "2"]),

@@ -89,7 +89,13 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
                   less, and what would have waited is missing here (--rate measures it)"
             .into(),
     });
-    notes.extend(run.kinds.iter().filter(|kind| kind.nothing > 0).map(nothing));
+    notes.extend(warnings(run));
+    notes
+}
+
+/// Why the figures may be better than the server.
+pub(crate) fn warnings(run: &Run) -> Vec<String> {
+    let mut notes: Vec<_> = run.kinds.iter().filter(|kind| kind.nothing > 0).map(nothing).collect();
     let errors = run.errors();
     for error in Error::ALL.into_iter().filter(|error| errors.of(*error) > 0) {
         let (count, name) = (errors.of(error), error.name());

@@ -94,11 +94,12 @@ impl<'a> Sockets<'a> {
                 self.write(driver, at);
             }
             each(driver);
+            // As of the last filling: what has become due since is not slept over.
+            let until = driver.wake(now).unwrap_or(u64::MAX).min(look);
             let now = self.now();
             if driver.is_over(now) {
                 return Ok(());
             }
-            let until = driver.wake(now).unwrap_or(u64::MAX).min(look);
             let pause = Duration::from_nanos(until.saturating_sub(now)).min(GLANCE);
             let pause = Timespec { tv_sec: 0, tv_nsec: i64::from(pause.subsec_nanos()) };
             match epoll::wait(&self.epoll, spare_capacity(&mut events), Some(&pause)) {

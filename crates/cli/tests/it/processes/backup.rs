@@ -110,7 +110,7 @@ fn backup_and_restore() {
     let (done, said) = restore(&new, 1, &dir, &[]);
     assert!(!done && said.contains("exists already"), "{said}");
 
-    // A byte is wrong: named, before any cluster is asked.
+    // A byte is wrong: named, before anything is done.
     let path = dir.join(format!("full-{first}.atoll"));
     let mut bytes = std::fs::read(&path).expect("there");
     bytes[500_000] ^= 1;
@@ -451,4 +451,99 @@ fn a_log_that_is_cut_while_it_is_read_is_replaced_by_a_full_state() {
     let new = Cluster::start("");
     assert!(restore(&new, 1, &dir, &[]).0);
     holds(&mut new.client(1));
+}
+
+/// Says each line until it is done.
+fn does(cluster: &Cluster, lines: &[&str]) {
+    let mut client = cluster.client(1);
+    for line in lines {
+        let said = std::iter::repeat_with(|| client.text(line))
+            .find(|it| !it.starts_with("TRYAGAIN") && !it.starts_with("CLUSTERDOWN"));
+        assert_eq!(said.as_deref(), Some("OK"), "{line}");
+        while client.text("KEYSPACE SHOW default").contains(" -> ") {}
+    }
+}
+
+fn backup_all(cluster: &Cluster, dir: &Path) {
+    let addr = cluster.client_address(1).to_string();
+    let (done, said) = atoll(&["backup", "--addr", &addr, "--all", dir.to_str().expect("a path")]);
+    assert!(done, "{said}");
+}
+
+#[track_caller]
+fn fails((done, said): (bool, String), why: &str) {
+    assert!(!done && said.contains(why), "{said}");
+}
+
+#[test]
+fn default_is_filled_as_a_whole_or_not_at_all() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    does(&cluster, &["KEYSPACE SPLIT default AT m", "SET a 1", "SET z 1"]);
+    backup_all(&cluster, &dir);
+    let mut client = cluster.client(1);
+    assert_eq!(client.text("DEL a"), "1");
+    fails(restore(&cluster, 1, &dir, &[]), "holds 1 keys already");
+    assert_eq!(client.text("EXISTS a"), "0");
+
+    // As a restore that was cut off, and is given up.
+    does(&cluster, &["FLUSHDB", "ATOLL RESTORE CLOSE default"]);
+    let chunk = String::from_utf8(node::no_keys()).expect("two small numbers");
+    let line = ["ATOLL", "RESTORE", "CHUNK", "default/1", "7", "0", "0", &chunk];
+    assert_eq!(client.call(&line).expect("answered"), Reply::Int(1));
+    assert!(restore(&cluster, 1, &dir, &["--abandon"]).0);
+    assert_eq!(client.text("DBSIZE"), "0");
+
+    assert!(restore(&cluster, 1, &dir, &[]).0);
+    assert_eq!(client.text("DEL a"), "1");
+    let (done, said) = restore(&cluster, 1, &dir, &[]);
+    assert!(done && said.contains("left as it is"), "{said}");
+    assert_eq!(client.text("KEYS *"), "z");
+}
+
+#[test]
+fn a_restore_does_not_pass_over_what_differs_or_is_missing() {
+    let ((_guard, dir), old, new) = (folder(), Cluster::start(""), Cluster::start(""));
+    let cut = "PARTITIONS 2 PARTITION BY range AT m";
+    does(&old, &[&format!("KEYSPACE CREATE account {cut}"), "SET account:a 1", "SET account:z 1"]);
+    backup_all(&old, &dir);
+    does(&new, &[&format!("ATOLL RESTORE CREATE account REPLICATION raft N=1 {cut}")]);
+    fails(restore(&new, 1, &dir, &[]), "is being restored as");
+    let (done, said) = restore(&new, 1, &dir, &["--contract", "REPLICATION raft N=1"]);
+    assert!(done, "{said}");
+    does(&old, &["SET account:z 2"]);
+    backup_all(&old, &dir);
+    fails(restore(&new, 1, &dir, &[]), "exists already");
+
+    let held = std::fs::File::open(dir.join("account")).expect("there");
+    held.lock().expect("free");
+    fails(backup(&old, 1, &dir.join("account")), "another backup is adding");
+    held.unlock().expect("held");
+    does(&old, &["KEYSPACE DROP account", &format!("KEYSPACE CREATE account {cut}")]);
+    fails(backup(&old, 1, &dir.join("account")), "of an earlier account/0");
+
+    let verify = || atoll(&["backup", "verify", dir.to_str().expect("a path")]);
+    std::fs::remove_file(dir.join("default/MANIFEST")).expect("there");
+    fails(verify(), "default: no MANIFEST");
+    std::fs::remove_dir_all(dir.join("default")).expect("there");
+    fails(verify(), "not in the folder: default");
+}
+
+#[test]
+fn no_position_is_restored_at_which_keys_were_elsewhere() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let [split, merge] = ["KEYSPACE SPLIT default AT m", "KEYSPACE MERGE default AT m"];
+    let mut client = cluster.client(1);
+    client.ask("HELLO 3");
+    let mut position = |name| number(&client.ask(&format!("ATOLL BACKUP HOLD {name} 0")), "index");
+    does(&cluster, &[split, merge, "SET a 1", "SET z 1"]);
+    backup_all(&cluster, &dir);
+    does(&cluster, &[split]);
+    let halved = position("default/0");
+    does(&cluster, &[merge]);
+    let whole = position("default");
+    does(&cluster, &["FLUSHDB"]);
+    backup_all(&cluster, &dir);
+    fails(restore(&cluster, 1, &dir, &["--at", &halved]), "may have been split");
+    let (done, said) = restore(&cluster, 1, &dir, &["--at", &whole]);
+    assert!(done && said.contains(": 2 keys"), "{said}");
 }

@@ -60,3 +60,11 @@ fn a_comparison_has_ratios_and_names_what_differs() {
     let same = lines(&a, &a);
     assert!(same[0][3] == "1.000" && same[0][4].starts_with("within the noise"), "{same:?}");
 }
+
+#[test]
+fn one_long_stall_is_not_called_noise() {
+    let (calm, mut stalled) = (seconds(1, 30, 1_000, 30), seconds(2, 30, 1_000, 30));
+    stalled[7] = 2e6;
+    assert_eq!(judge(&calm, &stalled).of(1_000.0), Judgement::Unknown);
+    assert!(matches!(judge(&calm, &calm).of(1.0), Judgement::Noise(..)));
+}

@@ -1,0 +1,281 @@
+//! The keyspace that is restored: closed, filled partition by partition, and opened.
+
+use super::{CHUNK, Restore};
+use crate::backup::Progress;
+use crate::backup::parts::{
+    confirmed, contract_of, cut_of, is_up_to_date, keyspaces, partitions, table_of,
+};
+use crate::client::{Client, Fields};
+use crate::{Failure, out};
+use node::Replay;
+use std::time::{Duration, Instant};
+use wire::resp::Reply;
+
+/// How long an argument is at most: the least `max-value` there is.
+const PART: usize = 1 << 10;
+/// How long to go on asking a cluster that does not answer.
+const PATIENCE: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The backup without keys, by which half of another is cleared away.
+const NOTHING: u64 = 0;
+
+/// What a backup has of a partition.
+pub(super) struct Wanted {
+    /// Names the backup and the position in it.
+    pub(super) id: u64,
+    pub(super) at: u64,
+    pub(super) keys: u64,
+}
+
+/// What the cluster has of it.
+struct Status {
+    name: String,
+    /// The backup that it was filled from last, and which chunk of that is next.
+    id: u64,
+    next: u64,
+    is_whole: bool,
+    keys: u64,
+}
+
+impl Status {
+    /// Whether clients may have seen or written its keys.
+    fn is_taken(&self) -> bool {
+        self.is_whole && self.keys > 0
+    }
+}
+
+/// A keyspace of the cluster, through one node.
+pub(super) struct Target<'a> {
+    args: &'a Restore,
+    name: &'a str,
+    client: Client,
+}
+
+impl<'a> Target<'a> {
+    pub(super) fn connect(args: &'a Restore, name: &'a str) -> Result<Target<'a>, Failure> {
+        let mut client = Client::connect(&args.addr, args.password.as_deref())?;
+        is_up_to_date(&mut client)?;
+        Ok(Target { args, name, client })
+    }
+
+    pub(super) fn keyspaces(&mut self) -> Result<Vec<String>, Failure> {
+        keyspaces(&mut self.client)
+    }
+
+    /// Sees to it that there is such a keyspace, and closed; false if it is served, and was restored from this before.
+    pub(super) fn close(&mut self, contract: &str, wanted: &[Wanted]) -> Result<bool, Failure> {
+        let name = self.name;
+        if name == "default" {
+            return self.close_default(contract, wanted);
+        }
+        if !self.keyspaces()?.iter().any(|known| known == name) {
+            let mut words = vec!["ATOLL", "RESTORE", "CREATE", name];
+            words.extend(contract.split_whitespace());
+            match self.client.ask(&words) {
+                Err(why) if why.contains("exists already") => {} // It is not listed while it is being declared.
+                created => return created.map(|_| true),
+            }
+        }
+        if !self.is_closed()? {
+            // One over quorums does not know the question.
+            let was_restored = self.statuses().is_ok_and(|all| is_of(&all, wanted));
+            return if was_restored {
+                Ok(false)
+            } else {
+                Err(format!("keyspace {name} exists already"))
+            };
+        }
+        let own = contract_of(&mut self.client, name)?;
+        if !super::means(contract, &own) {
+            return Err(format!(
+                "keyspace {name} is being restored as `{own}`: say that by --contract, or --abandon it"
+            ));
+        }
+        out::line(format_args!("keyspace {name} is being restored already: going on"));
+        Ok(true)
+    }
+
+    /// Every cluster has it: it is filled if all of it is empty.
+    fn close_default(&mut self, contract: &str, wanted: &[Wanted]) -> Result<bool, Failure> {
+        let (is_closed, all) = (self.is_closed()?, self.statuses()?);
+        let has_lost_all = !all.iter().any(Status::is_taken) && wanted.iter().any(|it| it.keys > 0);
+        if !is_closed && is_of(&all, wanted) && !has_lost_all {
+            return Ok(false);
+        }
+        let own = contract_of(&mut self.client, self.name)?;
+        super::is_cut_alike(contract, (self.name, &own))?;
+        if (table_of(&super::spelt_out(contract)?), table_of(&own)) == ("disk", "memory") {
+            return Err(format!(
+                "keyspace default keeps its contract, `{own}`: found the cluster with `TABLE disk`; or, if it \
+                 fits, restore its folder alone with --contract 'TABLE memory'"
+            ));
+        }
+        if !super::means(contract, &own) {
+            out::line(format_args!("keyspace default keeps its contract, `{own}`"));
+        }
+        if is_closed || all.iter().any(|it| !it.is_whole) {
+            out::line(format_args!("keyspace default is being restored already: going on"));
+            return self.say("CLOSE", self.name, &[]).map(|_| true);
+        }
+        is_empty(&all)?;
+        // A key that a client writes just now must not pass for what an earlier restore of this backup has brought.
+        all.iter().filter(|it| it.id != NOTHING).try_for_each(|it| self.clear(it))?;
+        self.say("CLOSE", self.name, &[])?;
+        // A client may have been faster.
+        is_empty(&self.statuses()?).or_else(|why| self.open().and(Err(why)))?;
+        Ok(true)
+    }
+
+    /// The names of the partitions, as long as they are closed and cut as the backup is.
+    pub(super) fn partitions(&mut self, contract: &str) -> Result<Vec<String>, Failure> {
+        let (name, is_closed) = (self.name, self.is_closed()?);
+        let now = partitions(&mut self.client, name)?;
+        if !is_closed || now.cut != cut_of(contract) {
+            return Err(format!("keyspace {name} was opened, split or dropped meanwhile"));
+        }
+        Ok(now.names)
+    }
+
+    /// A restore that was cut off early has left a declaration: what for shows only once that is through.
+    fn is_closed(&mut self) -> Result<bool, Failure> {
+        let name = self.name;
+        let since = Instant::now();
+        while since.elapsed() < PATIENCE {
+            let shown = confirmed(&mut self.client, name)?;
+            let state = shown.text("state")?;
+            if state != "being declared" {
+                return Ok(state == "being restored");
+            }
+            std::thread::sleep(PAUSE);
+        }
+        Err(format!("keyspace {name} is still being declared: try again when it is"))
+    }
+
+    fn status(&mut self, name: &str) -> Result<Status, Failure> {
+        let said = self.say("STATUS", name, &[])?;
+        let (id, next, keys) = (said.number("backup")?, said.number("next")?, said.number("keys")?);
+        Ok(Status { name: name.into(), id, next, is_whole: said.number("whole")? == 1, keys })
+    }
+
+    fn statuses(&mut self) -> Result<Vec<Status>, Failure> {
+        partitions(&mut self.client, self.name)?.names.iter().map(|it| self.status(it)).collect()
+    }
+
+    /// Gives a partition the pieces that it has not.
+    pub(super) fn fill(&mut self, name: &str, id: u64, state: Replay) -> Result<(), Failure> {
+        let status = self.status(name)?;
+        if status.is_taken() {
+            let other = format!(
+                "keyspace {name} holds {} other keys: --abandon gives the restore up",
+                status.keys
+            );
+            return if status.id == id { Ok(()) } else { Err(other) };
+        }
+        self.load(&status, (id, state.time().0), state.chunks(CHUNK))
+    }
+
+    fn load(
+        &mut self,
+        to: &Status,
+        (id, time): (u64, u64),
+        chunks: impl Iterator<Item = Vec<u8>>,
+    ) -> Result<(), Failure> {
+        let next = if to.id == id && !to.is_whole { to.next } else { 0 };
+        let mut progress = Progress::new(format!("keyspace {}", to.name));
+        let (mut seq, mut bytes) = (0, 0);
+        for chunk in chunks {
+            bytes += chunk.len() as u64;
+            if seq >= next {
+                let head = [id, seq, time].map(|it| it.to_string());
+                let words: Vec<&[u8]> =
+                    head.iter().map(String::as_bytes).chain(chunk.chunks(PART)).collect();
+                self.say("CHUNK", &to.name, &words)?;
+                progress.saw(bytes);
+            }
+            seq += 1;
+        }
+        self.say("WHOLE", &to.name, &[id.to_string().as_bytes(), seq.to_string().as_bytes()])
+            .map(|_| ())
+    }
+
+    /// Refused by a partition that is whole and has keys.
+    fn clear(&mut self, it: &Status) -> Result<(), Failure> {
+        self.load(it, (NOTHING, 0), std::iter::once(node::no_keys()))
+    }
+
+    pub(super) fn open(&mut self) -> Result<(), Failure> {
+        self.say("OPEN", self.name, &[])?;
+        let _ = is_up_to_date(&mut self.client); // So that it is served here at once.
+        Ok(())
+    }
+
+    /// Gives up a restore that has not ended. No key goes that a client may have written.
+    pub(super) fn abandon(&mut self) -> Result<String, Failure> {
+        let is_closed = match self.is_closed() {
+            Err(why) if why.contains("no such keyspace") => false,
+            other => other?,
+        };
+        let all = if self.name == "default" { self.statuses()? } else { Vec::new() };
+        if !is_closed && all.iter().all(|it| it.is_whole) {
+            return Ok("is not being restored: left as it is".into());
+        }
+        if self.name != "default" {
+            return self.client.ask(&["KEYSPACE", "DROP", self.name]).map(|_| "is dropped".into());
+        }
+        all.iter().filter(|it| !it.is_whole).try_for_each(|it| self.clear(it))?;
+        self.open()?;
+        Ok(match taken(&all) {
+            0 => "is empty, and served again".into(),
+            keys => format!(
+                "is served again, WITH {keys} KEYS in partitions that were filled: FLUSHDB empties it"
+            ),
+        })
+    }
+
+    /// Asks until it is done: every step may be said twice, so whatever became of the first time is no matter.
+    fn say(&mut self, step: &str, name: &str, more: &[&[u8]]) -> Result<Fields, Failure> {
+        let words = [&["ATOLL", "RESTORE", step, name].map(str::as_bytes), more].concat();
+        let until = Instant::now() + PATIENCE;
+        loop {
+            let why = match self.client.answer(&words) {
+                Ok(Reply::Error(text)) => {
+                    let later = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
+                    if !later.iter().any(|word| text.starts_with(word)) {
+                        return Err(text);
+                    }
+                    text
+                }
+                Ok(reply) => return Ok(Fields::of(reply)),
+                Err(lost) => {
+                    if let Ok(client) =
+                        Client::connect(&self.args.addr, self.args.password.as_deref())
+                    {
+                        self.client = client;
+                    }
+                    lost
+                }
+            };
+            if Instant::now() > until {
+                return Err(format!("{why}; run it again to go on where it was"));
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+}
+
+/// Whether each partition was filled from this backup.
+fn is_of(all: &[Status], wanted: &[Wanted]) -> bool {
+    all.iter().map(|it| (it.id, it.is_whole)).eq(wanted.iter().map(|it| (it.id, true)))
+}
+
+fn taken(all: &[Status]) -> u64 {
+    all.iter().filter(|it| it.is_whole).map(|it| it.keys).sum()
+}
+
+fn is_empty(default: &[Status]) -> Result<(), Failure> {
+    match taken(default) {
+        0 => Ok(()),
+        keys => Err(format!("keyspace default holds {keys} keys already")),
+    }
+}
