@@ -42,11 +42,6 @@ impl<'a> View<'a> {
         self.short.get()
     }
 
-    /// Whether entries are on disk, so that looking at many is bounded.
-    pub(crate) fn is_on_disk(&self) -> bool {
-        self.db.table_id().is_some()
-    }
-
     /// What the command may know.
     pub fn cx(&self) -> Context {
         self.cx

@@ -57,6 +57,7 @@ impl Node {
         }
         self.watch_pins(now);
         if let Some(pinning) = self.pinning()
+            && !self.halted(pinning)
             && self.is_unoccupied(pinning)
             && !self.groups[&pinning].line.is_reserved(now.mono)
         {

@@ -47,6 +47,8 @@ pub(crate) struct Compared {
     pub(crate) due: Option<(u64, NodeId)>,
     /// Its sum was made anew since it was last asked for.
     is_revised: bool,
+    /// As the leader: no sum has a majority. A copy of this state must not come to decide it.
+    pub(crate) is_disputed: bool,
     /// This replica is not what a majority is.
     pub(crate) quarantined: bool,
     /// The state that it will have instead.
@@ -133,6 +135,8 @@ impl Node {
             return; // Nothing has changed since all were equal.
         }
         (group.compared.index, group.compared.is_revised) = (index, false);
+        group.compared.is_disputed &=
+            group.judges().iter().all(|it| group.compared.sums.contains_key(it));
         group.compared.sums = [(me, group.machine.sum())].into();
         let members: Vec<NodeId> = group.full_nodes().collect();
         for node in members.into_iter().filter(|node| *node != me) {
@@ -181,7 +185,7 @@ impl Node {
     ) {
         let me = self.identity.node;
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let members = group.full_nodes().count();
+        let judges = group.judges();
         let known = group.info.keyspace.replica_on(from).is_some();
         if !group.raft.is_leading() || group.compared.index != index || !known {
             return;
@@ -189,10 +193,11 @@ impl Node {
         group.compared.sums.insert(from, sum);
         self.census.unsettled.insert(id); // It may have come unasked.
         let sums = group.compared.sums.clone();
-        let has = |sum: u64| sums.values().filter(|other| **other == sum).count();
+        let has = |sum: &u64| judges.iter().filter(|it| sums.get(it) == Some(sum)).count();
         let keyspace = group.info.keyspace.name.clone();
-        match sums.values().find(|sum| has(**sum) >= protocol::quorum::majority(members)) {
+        match sums.values().find(|sum| has(sum) >= protocol::quorum::majority(judges.len())) {
             Some(right) => {
+                group.compared.is_disputed = false;
                 for (node, _) in sums.iter().filter(|(_, sum)| *sum != right) {
                     if *node == me {
                         self.quarantine(now, id, index, out);
@@ -202,7 +207,8 @@ impl Node {
                     }
                 }
             }
-            None if sums.len() == members => {
+            None if judges.iter().all(|it| sums.contains_key(it)) => {
+                group.compared.is_disputed = true;
                 Node::event(out, Event::NoMajority { keyspace, index });
             }
             None => {}
@@ -242,6 +248,9 @@ impl Node {
         let Some(group) = served.filter(|group| !group.info.is_witness()) else {
             return Err(format!("ERR node {me} holds no state of {name}: ask a node that does"));
         };
+        if group.machine.keys().is_some_and(|keys| keys.is_partial(self.config.planted)) {
+            return Err(format!("TRYAGAIN {name} is being restored"));
+        }
         // After a start its log may know of a move that its catalog does not.
         let moving = self.catalog().partition(id).and_then(|it| it.move_underway());
         let only = [(group.info.replica, me)];

@@ -277,6 +277,7 @@ impl Move {
             Stage::Recalled if now.learners.is_empty() => Step::Settle,
             Stage::Recalled => Step::Change { voters: from, learners: none },
             _ if now.learners != new => Step::Change { voters: from, learners: new },
+            _ if group.compared.is_disputed && !new.is_empty() => return None,
             _ if is_left_to_another => Step::HandOver(self.to[0].0),
             _ => Step::Change { voters: to, learners: none },
         })

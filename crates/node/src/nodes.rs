@@ -97,10 +97,16 @@ impl Node {
         Neighbours { cluster: register.cluster(), next: register.next(), nodes }
     }
 
+    /// Whether others dial an address at which this node no longer is: they hear it, and it hears nobody.
+    pub(crate) fn has_moved(&self) -> bool {
+        let known = self.cluster.nodes.get(self.identity.node).map(|it| &it.address.peer);
+        known.is_some_and(|it| !it.is_empty() && *it != self.config.reached().peer)
+    }
+
     /// Tells the catalog about this node, if it knows something else or nothing. Not before nodes come or go: those
     /// that founded a cluster and stay among themselves have all they need in their configuration, unless they stand
     /// in zones.
-    fn register(&mut self, now: Now, out: &mut Effects<Node>) {
+    pub(crate) fn register(&mut self, now: Now, out: &mut Effects<Node>) {
         let (node, disk) = (self.identity.node, self.identity.disk);
         let (address, zone) = (self.config.reached(), &self.config.zone);
         let current = |it: &Registered| {
@@ -110,7 +116,7 @@ impl Node {
         let register = self.catalog().register();
         let by_zone = self.level >= crate::level::ZONES.0;
         let wanted = register.version() > 0 || by_zone && !zone.is_empty();
-        let told = !wanted || register.get(node).is_none_or(current);
+        let told = !self.has_moved() && (!wanted || register.get(node).is_none_or(current));
         if told || self.gateway.ops.values().any(|op| op.owner == Owner::Register) {
             return;
         }

@@ -376,6 +376,7 @@ fn next_base(
     if identity.cluster != cluster {
         return Err(OpenError::of_another_cluster(&config.cluster));
     }
+    same_founders(known, &replicas)?;
     let life = match config.level {
         _ if config.planted.is(Mutant::SameLife) => identity.life,
         0 => identity.life + 1,
@@ -383,4 +384,19 @@ fn next_base(
     };
     let identity = Identity { life, ..identity };
     Ok(Record::Base { identity, peers, replicas, lost })
+}
+
+/// Until there is a register the configuration says who votes in the catalog: with others there would be two clusters.
+fn same_founders(known: &Cluster, replicas: &[Replica]) -> Result<(), OpenError> {
+    let catalog = replicas.iter().find(|it| it.group == CATALOG_GROUP);
+    let Some(catalog) = catalog.filter(|_| known.nodes.version() == 0) else { return Ok(()) };
+    let (before, now) = (&catalog.keyspace, &known.founding.nodes);
+    if before.members.len() == now.len() && now.iter().all(|it| before.replica_on(*it).is_some()) {
+        return Ok(());
+    }
+    Err(OpenError::Foreign(format!(
+        "the cluster was founded by nodes {}, and `join` names others: nodes come by `atoll node join`, and go by \
+         `atoll node decommission`",
+        crate::catalog::listed(&before.members, ", ")
+    )))
 }

@@ -108,17 +108,10 @@ impl Keys {
     pub(crate) fn load(&mut self, index: u64, load: &Load, time: &mut WallClock) -> Reply {
         let done = match load {
             Load::Chunk { backup, seq, time: then, fences, bytes } => {
-                self.turn(*backup, *seq).and_then(|mine| {
-                    if mine {
-                        let read = data::entries(bytes).and_then(Iterator::collect);
-                        let parts: Vec<Part> = read.map_err(|error| unreadable(*seq, error))?;
-                        fences.iter().for_each(|(name, epoch)| self.fence(name, *epoch));
-                        let closed = fences.iter().find(|(name, _)| name == CLOSED);
-                        self.admit(&parts, closed.map_or(0, |(_, epoch)| *epoch))?;
-                        self.add(index, (*backup, *seq), parts)?;
+                self.take_chunk(index, (*backup, *seq), (fences, bytes)).map(|is_new| {
+                    if is_new {
                         *time = (*time).max(*then);
                     }
-                    Ok(())
                 })
             }
             Load::Whole { backup, chunks } => match &mut self.loading {
@@ -133,6 +126,28 @@ impl Keys {
             (Err(error), _) => error,
             (Ok(()), loading) => Reply::int(loading.map_or(0, |loading| loading.next)),
         }
+    }
+
+    /// False if it was added before.
+    fn take_chunk(
+        &mut self,
+        index: u64,
+        (backup, seq): (u64, u64),
+        (fences, bytes): (&[(String, u64)], &Bytes),
+    ) -> Result<bool, Reply> {
+        if !self.turn(backup, seq)? {
+            return Ok(false);
+        }
+        let checked = fences.iter().find(|(name, _)| name == CLOSED).map(|(_, epoch)| *epoch);
+        if checked.is_some() && self.loading.is_some_and(|it| !it.whole) {
+            // What another backup had brought is gone, even if this chunk is refused. Older releases forget that.
+            self.loading = Some(Loading { backup, next: seq, whole: false });
+        }
+        let read = data::entries(bytes).and_then(Iterator::collect);
+        let parts: Vec<Part> = read.map_err(|error| unreadable(seq, error))?;
+        fences.iter().for_each(|(name, epoch)| self.fence(name, *epoch));
+        self.admit(&parts, checked.unwrap_or(0))?;
+        self.add(index, (backup, seq), parts).map(|()| true)
     }
 
     pub(crate) fn fence(&mut self, name: &str, epoch: u64) {

@@ -29,6 +29,19 @@ impl Replica {
 }
 
 impl Group {
+    /// The nodes whose sums say which state is right. A learner has a copy of the leader's, or nothing yet: it counts
+    /// only where one replica would be its own judge.
+    pub(crate) fn judges(&self) -> Vec<NodeId> {
+        let votes = |node: &NodeId| {
+            self.info
+                .keyspace
+                .replica_on(*node)
+                .is_some_and(|it| self.raft.configuration().votes(it))
+        };
+        let voters: Vec<NodeId> = self.full_nodes().filter(votes).collect();
+        if voters.len() > 1 { voters } else { self.full_nodes().collect() }
+    }
+
     /// The nodes of the replicas that hold keys.
     pub(crate) fn full_nodes(&self) -> impl Iterator<Item = NodeId> {
         let members = self.info.keyspace.members.iter();

@@ -25,7 +25,7 @@ fn dbsize(db: &View<'_>, _: &Args) -> Result<Reply, Reply> {
 
 fn keys(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let pattern = args.get(1);
-    if db.is_on_disk() && db.stored() > KEYS_LIMIT {
+    if db.misses() && db.stored() > KEYS_LIMIT {
         let text = format!("ERR KEYS of more than {KEYS_LIMIT} keys on disk: use SCAN");
         return Err(Reply::err(text));
     }
@@ -115,7 +115,7 @@ pub(super) fn elements<const W: usize>(
 fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut cursor = cursor(args, 1)?;
     let options = Options::parse(args, 2, true)?;
-    let at_most = if db.is_on_disk() { SCAN_LIMIT as i64 } else { i64::MAX };
+    let at_most = if db.misses() { SCAN_LIMIT as i64 } else { i64::MAX };
     let (mut found, mut seen) = (Vec::new(), 0);
     loop {
         cursor = db.scan(cursor, &mut |key, entry| {

@@ -53,6 +53,7 @@ impl Db {
         }
         (self.removals, self.max_value) = (before.removals, before.max_value);
         (self.heard, self.sum.changes) = before.followers;
+        self.cleared_by = None;
         assert_eq!(self.sum.all(), before.sum, "a rehearsal has left a trace");
     }
 

@@ -50,6 +50,7 @@ impl Node {
     /// Whether clients need not say who they are.
     pub(crate) fn lets_anybody_in(&self) -> bool {
         self.user(DEFAULT).is_some_and(|user| user.enabled && user.open)
+            && self.config.clients.requirepass.is_none()
     }
 
     /// AUTH [user] password.
@@ -81,9 +82,10 @@ impl Node {
         let hash = hashed(password);
         // Hashes are compared, so that the time tells nothing of the password.
         let own = self.config.clients.requirepass.as_ref().filter(|_| name == DEFAULT);
+        let is_guarded = own.is_some(); // Its rules may be of a time when there was none.
         let own = own.is_some_and(|expected| hashed(expected.as_bytes()) == hash);
         let knows = |user: Cow<'_, User>| {
-            user.enabled && (user.open || own || user.passwords.contains(&hash))
+            user.enabled && (user.open && !is_guarded || own || user.passwords.contains(&hash))
         };
         if !self.user(&name).is_some_and(knows) {
             self.deny(now, id, ("auth", "AUTH".into()), name);

@@ -110,6 +110,10 @@ impl Machine {
         // Without any it was a retry, or routed wrong: the replicas will not execute it either.
         if is_known && !items.is_empty() {
             proposal.body.operation = Operation::Batch(items);
+            // Its effects name keys that it did not: replicas may refuse what was done here.
+            if self.stale(&proposal.body).is_some() {
+                return (sealed(&proposal), false);
+            }
         }
         (sealed(&proposal), is_known)
     }

@@ -664,3 +664,25 @@ fn keys_with_the_prefix_of_a_keyspace_are_restored_once_that_is_gone() {
     trio.does(&["KEYSPACE DROP account"]);
     pieces.into_iter().for_each(|piece| assert!(!trio.call(0, 1, piece).is_error()));
 }
+
+#[test]
+fn a_batch_ends_in_a_backup_where_it_did_on_disk() {
+    let mut trio = Trio::with(256 << 10, |n| on_disk(roomy(n)));
+    let pairs: String = (0..1_500).map(|key| format!(" {key} v")).collect();
+    trio.run(0, 1, &[&format!("MSET{pairs}")]);
+    let mut taken = trio.backup(0, "default", |_| ()).unwrap();
+    trio.run(0, 1, &["SCAN 0 COUNT 9999 MATCH 1?", "SET a 1"]);
+    let at = taken.index;
+    let end = trio.add(0, "default", &mut taken, at).unwrap();
+    assert_eq!(taken.at(end).unwrap().sum(), trio.group(trio.leader(DEFAULT_GROUP)).machine.sum());
+}
+
+#[test]
+fn a_restore_does_not_go_on_behind_what_another_has_cleared_away() {
+    let (taken, _) = source("default");
+    let mut trio = Trio::after(&["ATOLL RESTORE CLOSE default"]);
+    let pieces = pieces(taken.at(taken.index).unwrap(), "default", 9);
+    trio.call(0, 1, pieces[0].clone());
+    assert!(trio.run(0, 1, &["ATOLL RESTORE CHUNK default 8 0 0 x"]).starts_with("-ERR"));
+    assert!(trio.call(0, 1, pieces[1].clone()).is_error());
+}

@@ -389,3 +389,45 @@ fn a_replica_in_quarantine_does_not_take_over() {
     assert!(said.ends_with("it was asked to take over, in vain; node 1 does"), "{said}");
     assert_eq!(term(&trio), before);
 }
+
+/// Node 1 leads `default` on these nodes, and has just skipped a command.
+fn with_wrong_leader(nodes: &str) -> Trio {
+    let mut trio = Trio::with(256 << 10, plant(1, Mutant::SkipCommand));
+    trio.turns(2_000);
+    trio.join(1);
+    trio.turns(2_000);
+    trio.run(1, 1, &[&format!("KEYSPACE MOVE default TO {nodes}")]);
+    trio.moved();
+    trio.does(&["KEYSPACE LEADER default TO 1"]);
+    for key in 0..34 {
+        trio.commands(1, 1 + key % 2, &[&format!("SET k{key} v")]); // One is never answered.
+        trio.turns(20);
+    }
+    trio
+}
+
+#[test]
+fn a_learner_that_is_silent_does_not_save_a_leader_that_is_wrong() {
+    let mut trio = with_wrong_leader("1,2,3");
+    trio.cut = Some(NodeId(4));
+    trio.does(&["KEYSPACE MOVE default TO 1,2,4"]);
+    assert_eq!(trio.told(0, DIVERGED), 0, "too soon for this test");
+    trio.period();
+    assert_eq!(trio.told(0, DIVERGED), 1);
+}
+
+#[test]
+fn a_new_replica_does_not_decide_between_two_that_differ() {
+    let mut trio = with_wrong_leader("1,2");
+    trio.period();
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.period();
+    assert_eq!(trio.group(0).raft.voters().len(), 2);
+    trio.does(&[
+        "KEYSPACE MOVE default CANCEL",
+        "KEYSPACE LEADER default TO 2",
+        "ATOLL REBUILD default",
+    ]);
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.moved();
+}

@@ -342,3 +342,45 @@ fn more_replicas_come_though_their_node_restarts() {
     cluster.comes_to_rest();
     assert!(cluster.says("KEYSPACE SHOW a").contains("N=3"));
 }
+
+#[test]
+fn a_password_that_is_configured_later_keeps_strangers_out() {
+    let mut trio = Trio::after(&["ACL SETUSER default -flushall"]);
+    let mut config = config(1);
+    config.clients.requirepass = Some("secret".into());
+    trio.start_again(0, config);
+    assert!(trio.run(0, 1, &["GET a"]).starts_with("-NOAUTH"));
+    assert!(trio.run(0, 1, &["AUTH default guess"]).starts_with("-WRONGPASS"));
+    assert_eq!(trio.run(0, 1, &["AUTH secret"]), "+OK");
+}
+
+#[test]
+fn founders_do_not_come_or_go_by_the_configuration() {
+    let (trio, mut config) = (Trio::after(&[]), config(1));
+    config.members.truncate(1);
+    let log = LogConfig { segment_bytes: 256 << 10, ..LogConfig::default() };
+    let refused = crate::open(trio.disk(0), log, config, Now::default(), Prng::new(1)).err();
+    assert!(refused.unwrap().to_string().contains("founded by nodes 1, 2, 3"));
+}
+
+#[test]
+fn a_node_that_hears_nobody_at_its_new_address_tells_it() {
+    let mut cluster = cluster(&["a", "b", "c"], |it| it);
+    let mut moved = (cluster.configure)(3);
+    moved.members[2].address = address(9);
+    cluster.crash(2);
+    cluster.configure = Box::new(move |_| moved.clone());
+    cluster.cut = vec![(NodeId(1), NodeId(3)), (NodeId(2), NodeId(3))];
+    cluster.start(2);
+    cluster.pass(5_000);
+    assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(9).peer);
+}
+
+#[test]
+fn no_script_builds_on_one_that_replicas_refuse() {
+    let mut trio = Trio::after(&["RPUSH q 1 2"]);
+    trio.without_the_third(&["KEYSPACE CREATE foo", "KEYSPACE DROP foo"]);
+    trio.stop_the_catalog();
+    trio.commands(2, 1, &["EVAL redis.call('set','foo:x',redis.call('lpop','q')) 1 q"]);
+    assert_eq!(trio.run(2, 2, &["EVAL return(redis.call('lpop','q')) 1 q"]), "$1 1");
+}
