@@ -114,6 +114,7 @@ impl Run<'_> {
         let now = self.world.now();
         let it = &mut self.clients[client];
         let asked = meaning(commands, db, &it.watched);
+        it.was_refused = false;
         let mut asked = asked.unwrap_or_else(|why| panic!("not a request: {why:?}"));
         if commands.iter().any(|command| command.is(0, "EXEC") || command.is(0, "UNWATCH")) {
             it.watched = Watched::No;

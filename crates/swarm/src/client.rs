@@ -26,6 +26,8 @@ pub(crate) struct Client {
     pub(crate) patience: (Instant, bool),
     /// What a transaction is to be built on, once WATCH and GET are answered.
     pub(crate) watched: Watched,
+    /// Whether a command of the request under way was refused, so that its transaction must be.
+    pub(crate) was_refused: bool,
     /// If it is a probe, which looks at one node only.
     pub(crate) probe: Option<Probe>,
 }

@@ -145,10 +145,14 @@ impl Run<'_> {
     /// What one reply means.
     fn learn(&mut self, client: usize, pending: &Pending, reply: &Reply) -> Result<(), String> {
         if let Reply::Error(text) = reply {
+            let was_refused = std::mem::replace(&mut self.clients[client].was_refused, true);
             let kind = match refusal(text)? {
                 Refusal::NoQuorum => "answered no quorum",
                 Refusal::Later => "answered try again",
                 Refusal::Unknown => "answered unknown",
+                Refusal::Invalid if was_refused && text.starts_with("EXECABORT") => {
+                    "answered invalid"
+                }
                 Refusal::Invalid if is_valid(pending) && !text.contains("needs feature level") => {
                     return Err(format!("a valid command is answered {text}"));
                 }

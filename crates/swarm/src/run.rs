@@ -242,6 +242,7 @@ impl<'a> Run<'a> {
             round: 0,
             patience: (Instant(0), false),
             watched: Default::default(),
+            was_refused: false,
             probe: None,
         });
         self.clients.len() - 1
