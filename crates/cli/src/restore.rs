@@ -97,7 +97,7 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     }
     let mut target = Target::connect(args, keyspace)?;
     if !target.close(&contract, &wanted)? {
-        if !several && keyspace != "default" {
+        if !several && (keyspace != "default" || wanted.iter().any(|it| it.keys > 0)) {
             return Err(format!("keyspace {keyspace} exists already"));
         }
         out::line(format_args!("keyspace {keyspace} was restored from this before: left as it is"));

@@ -214,8 +214,8 @@ impl Catalog {
     pub(crate) fn has_overtaken(&self, change: &Change) -> bool {
         match change {
             Change::Seal { epoch } => *epoch != self.epoch,
-            Change::AlterAt { name, epoch, .. } => {
-                self.get(name).is_some_and(|it| it.epoch != *epoch)
+            Change::AlterAt { name, before, .. } => {
+                self.get(name).is_some_and(|it| it.contract != **before)
             }
             Change::Amend { name, before, .. } => self.user(name) != before.as_deref(),
             _ => false,

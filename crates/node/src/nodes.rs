@@ -103,10 +103,18 @@ impl Node {
         known.is_some_and(|it| !it.is_empty() && *it != self.config.reached().peer)
     }
 
+    /// Whether that may be so: it would not know of a wrong address that it has told them in its last life.
+    pub(crate) fn may_have_moved(&self) -> bool {
+        let known = self.cluster.nodes.get(self.identity.node);
+        let has_told =
+            known.is_some_and(|it| it.disk.is_some() && it.standing != Standing::Invited);
+        self.has_moved() || has_told && self.groups[&CATALOG_GROUP].led_last.is_none()
+    }
+
     /// Tells the catalog about this node, if it knows something else or nothing. Not before nodes come or go: those
     /// that founded a cluster and stay among themselves have all they need in their configuration, unless they stand
-    /// in zones.
-    pub(crate) fn register(&mut self, now: Now, out: &mut Effects<Node>) {
+    /// in zones. One that hears nobody cannot go by its own catalog, and `insists`.
+    pub(crate) fn register(&mut self, now: Now, insists: bool, out: &mut Effects<Node>) {
         let (node, disk) = (self.identity.node, self.identity.disk);
         let (address, zone) = (self.config.reached(), &self.config.zone);
         let current = |it: &Registered| {
@@ -116,7 +124,7 @@ impl Node {
         let register = self.catalog().register();
         let by_zone = self.level >= crate::level::ZONES.0;
         let wanted = register.version() > 0 || by_zone && !zone.is_empty();
-        let told = !self.has_moved() && (!wanted || register.get(node).is_none_or(current));
+        let told = !insists && (!wanted || register.get(node).is_none_or(current));
         if told || self.gateway.ops.values().any(|op| op.owner == Owner::Register) {
             return;
         }
@@ -147,7 +155,7 @@ impl Node {
 
     /// Has the catalog know this node. On the catalog's leader: goes a step closer to what the register asks for.
     pub(crate) fn drive_nodes(&mut self, now: Now, out: &mut Effects<Node>) {
-        self.register(now, out);
+        self.register(now, false, out);
         let again = now.mono + self.config.election.1;
         let group = &self.groups[&CATALOG_GROUP];
         let is_current = (group.applied_term, group.machine.applied())
@@ -183,11 +191,15 @@ impl Node {
         }
     }
 
-    fn next_change(&self, now: Now) -> Option<Change> {
+    fn next_change(&mut self, now: Now) -> Option<Change> {
+        // While no other waits for it, a move has as long as its node: it may be an operator's, for more replicas.
+        let patience = self.config.replace_after.filter(|_| self.catalog().register().is_restful());
+        let (me, mut awaited) = (self.identity.node, self.catalog().nodes().to_vec());
+        awaited
+            .retain(|node| *node != me && patience.is_some_and(|it| self.silence(now, *node) < it));
         let catalog = self.catalog();
         let up = |node| node == self.identity.node || self.answers(now, node);
-        // Unless others wait for it: it may be an operator's, for more replicas.
-        if let Some(partition) = catalog.stalled(&up).filter(|_| !catalog.register().is_restful()) {
+        if let Some(partition) = catalog.stalled(&|node| up(node) || awaited.contains(&node)) {
             return Some(Change::Recall { name: partition.name.clone() });
         }
         if catalog.register().iter().any(|(node, it)| it.disk.is_none() && up(node)) {
@@ -208,7 +220,7 @@ impl Node {
         if let Some(node) = catalog.register().leaving().find(empty) {
             return Some(Change::Nodes(NodeChange::Strike { node }));
         }
-        let rests = !catalog.is_busy(&up);
+        let rests = !catalog.is_busy(&|_| true);
         // Not while it waits for a node: a newcomer may be known before it is heard.
         let is_even = || catalog.next_move(&|_| true).is_none();
         let over = rests && catalog.register().is_balancing() && is_even();

@@ -297,7 +297,7 @@ impl Node {
         self.miss_the_dead(now, out);
         self.miss_followers(now, out);
         if self.has_moved() {
-            self.register(now, out);
+            self.register(now, true, out);
         }
         self.renew_detours(now, out);
         self.dismiss_absent(now, out);

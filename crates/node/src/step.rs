@@ -242,7 +242,12 @@ impl Node {
                 Timer::Retry => self.retry(now, out),
                 Timer::Rounds => {} // They begin when this turn ends.
                 Timer::Pause => self.unpause(),
-                Timer::Compare => self.compare(now, out),
+                Timer::Compare => {
+                    self.compare(now, out);
+                    if self.may_have_moved() {
+                        self.register(now, true, out);
+                    }
+                }
                 Timer::Handover => self.drive_handovers(now, out),
                 Timer::Reshard => self.drive_reshards(now, out),
                 Timer::Sizes => self.watch_sizes(now, out),

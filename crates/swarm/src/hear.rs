@@ -142,24 +142,28 @@ impl Run<'_> {
             .add("refused for stalled disks", u64::from(refused && error.contains("do not sync")));
     }
 
+    /// Counts an error, unless there was no reason for it.
+    fn refused(&mut self, client: usize, pending: &Pending, text: &str) -> Result<(), String> {
+        let was_refused = std::mem::replace(&mut self.clients[client].was_refused, true);
+        let kind = match refusal(text)? {
+            Refusal::NoQuorum => "answered no quorum",
+            Refusal::Later => "answered try again",
+            Refusal::Unknown => "answered unknown",
+            Refusal::Invalid if was_refused && text.starts_with("EXECABORT") => "answered invalid",
+            Refusal::Invalid if is_valid(pending) && !text.contains("needs feature level") => {
+                return Err(format!("a valid command is answered {text}"));
+            }
+            Refusal::Invalid => "answered invalid",
+        };
+        self.counters.add(kind, 1);
+        self.count_expiry(text);
+        Ok(())
+    }
+
     /// What one reply means.
     fn learn(&mut self, client: usize, pending: &Pending, reply: &Reply) -> Result<(), String> {
         if let Reply::Error(text) = reply {
-            let was_refused = std::mem::replace(&mut self.clients[client].was_refused, true);
-            let kind = match refusal(text)? {
-                Refusal::NoQuorum => "answered no quorum",
-                Refusal::Later => "answered try again",
-                Refusal::Unknown => "answered unknown",
-                Refusal::Invalid if was_refused && text.starts_with("EXECABORT") => {
-                    "answered invalid"
-                }
-                Refusal::Invalid if is_valid(pending) && !text.contains("needs feature level") => {
-                    return Err(format!("a valid command is answered {text}"));
-                }
-                Refusal::Invalid => "answered invalid",
-            };
-            self.counters.add(kind, 1);
-            self.count_expiry(text);
+            self.refused(client, pending, text)?;
         }
         let mut count = |name| {
             self.counters.add(name, u64::from(!reply.is_error()));

@@ -101,6 +101,8 @@ impl<'a> Target<'a> {
         let (is_closed, all) = (self.is_closed()?, self.statuses()?);
         let has_lost_all = !all.iter().any(Status::is_taken) && wanted.iter().any(|it| it.keys > 0);
         if !is_closed && is_of(&all, wanted) && !has_lost_all {
+            let (now, then) = (taken(&all), wanted.iter().map(|it| it.keys).sum::<u64>());
+            out::line(format_args!("keyspace default holds {now} keys, the backup {then}"));
             return Ok(false);
         }
         let own = contract_of(&mut self.client, self.name)?;
@@ -114,7 +116,9 @@ impl<'a> Target<'a> {
         if !super::means(contract, &own) {
             out::line(format_args!("keyspace default keeps its contract, `{own}`"));
         }
-        if is_closed || all.iter().any(|it| !it.is_whole) {
+        let is_ours =
+            all.iter().zip(wanted).all(|(it, wanted)| !it.is_taken() || it.id == wanted.id);
+        if is_closed || is_ours && all.iter().any(|it| !it.is_whole) {
             out::line(format_args!("keyspace default is being restored already: going on"));
             return self.say("CLOSE", self.name, &[]).map(|_| true);
         }

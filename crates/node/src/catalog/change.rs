@@ -134,8 +134,8 @@ pub enum Change {
     AlterAt {
         /// Its name.
         name: String,
-        /// Its epoch.
-        epoch: u64,
+        /// The contract that was altered.
+        before: Box<Contract>,
         /// As there.
         contract: Contract,
         /// As there.
@@ -216,7 +216,7 @@ wire_enum!(Change, version 1 {
     44 => Resharded { name, epoch },
     45 => CopyAnew { name, epoch },
     46 => AlterWithout { name, contract, silent },
-    47 => AlterAt { name, epoch, contract, silent },
+    47 => AlterAt { name, before, contract, silent },
     50 => Nodes(change),
     60 => Users { users },
     61 => Amend { name, before, user },

@@ -109,10 +109,11 @@ impl Catalog {
         let mut shared = self.partitions().filter(|(_, it)| it.replica_on(node).is_some());
         shared.any(|(keyspace, it)| {
             let needs_all = keyspace.contract.witness.is_some() && it.members.len() < 5
-                || matches!(
-                    keyspace.contract.replication,
-                    crate::contract::Replication::Quorum { .. }
-                );
+                || self.level >= crate::level::IN_TURNS
+                    && matches!(
+                        keyspace.contract.replication,
+                        crate::contract::Replication::Quorum { .. }
+                    );
             (needs_all || it.sound_on(node).is_none()) && is_left(it)
         })
     }

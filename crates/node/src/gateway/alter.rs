@@ -85,7 +85,12 @@ impl Node {
                 self.catalog().nodes().iter().copied().filter(|it| *it != self.identity.node);
             let silent = others.filter(|node| !self.answers(now, *node)).collect();
             match self.level >= crate::level::AMEND {
-                true => Change::AlterAt { name, epoch: keyspace.epoch, contract, silent },
+                true => Change::AlterAt {
+                    name,
+                    before: Box::new(keyspace.contract.clone()),
+                    contract,
+                    silent,
+                },
                 false => Change::AlterWithout { name, contract, silent },
             }
         } else {

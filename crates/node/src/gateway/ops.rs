@@ -156,7 +156,7 @@ impl Node {
         }
         let Some(leader) = group.leader_node() else {
             // Nobody to ask: it has not left this node, and the retry or a new leader will find it.
-            if self.gateway.ops[&number].owner == Owner::Register && self.has_moved() {
+            if self.gateway.ops[&number].owner == Owner::Register && self.may_have_moved() {
                 let all = self.cluster.nodes.others(self.identity.node); // But none would ever be heard.
                 all.into_iter().for_each(|node| self.send_to(now, number, node, out));
             }

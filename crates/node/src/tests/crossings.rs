@@ -366,14 +366,17 @@ fn founders_do_not_come_or_go_by_the_configuration() {
 #[test]
 fn a_node_that_hears_nobody_at_its_new_address_tells_it() {
     let mut cluster = cluster(&["a", "b", "c"], |it| it);
-    let mut moved = (cluster.configure)(3);
-    moved.members[2].address = address(9);
-    cluster.crash(2);
-    cluster.configure = Box::new(move |_| moved.clone());
     cluster.cut = vec![(NodeId(1), NodeId(3)), (NodeId(2), NodeId(3))];
-    cluster.start(2);
-    cluster.pass(5_000);
-    assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(9).peer);
+    // A mistake, and back.
+    for at in [9, 3] {
+        let mut moved = (cluster.configure)(3);
+        moved.members[2].address = address(at);
+        cluster.crash(2);
+        cluster.configure = Box::new(move |_| moved.clone());
+        cluster.start(2);
+        cluster.pass(15_000);
+        assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(at).peer);
+    }
 }
 
 #[test]
@@ -383,4 +386,14 @@ fn no_script_builds_on_one_that_replicas_refuse() {
     trio.stop_the_catalog();
     trio.commands(2, 1, &["EVAL redis.call('set','foo:x',redis.call('lpop','q')) 1 q"]);
     assert_eq!(trio.run(2, 2, &["EVAL return(redis.call('lpop','q')) 1 q"]), "$1 1");
+}
+
+#[test]
+fn the_target_of_a_move_is_given_up_like_any_node() {
+    let replace_after = Some(Duration::from_secs(20));
+    let mut cluster = cluster(&[""; 4], move |it| Config { rebalance: false, replace_after, ..it });
+    cluster.crash(3);
+    cluster.does("KEYSPACE MOVE default TO 1,2,4");
+    cluster.pass(60_000);
+    assert_eq!(cluster.core(0).catalog().nodes().len(), 3);
 }

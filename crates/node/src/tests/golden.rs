@@ -217,7 +217,7 @@ fn cuts() -> Vec<(&'static str, Operation)> {
             "alter at",
             Operation::Catalog(Box::new(Change::AlterAt {
                 name: keyspace(),
-                epoch,
+                before: Box::new(parted()),
                 contract: parted(),
                 silent: Vec::new(),
             })),
