@@ -397,3 +397,23 @@ fn the_target_of_a_move_is_given_up_like_any_node() {
     cluster.pass(60_000);
     assert_eq!(cluster.core(0).catalog().nodes().len(), 3);
 }
+
+#[test]
+fn a_partition_with_copies_of_keys_is_not_backed_up_and_forgets_them_if_the_merge_is_given_up() {
+    let mut cluster = splitting(&[], "default");
+    cluster.comes_to_rest();
+    cluster.does("KEYSPACE MERGE default AT 001");
+    cluster.pass(3_000);
+    assert!(cluster.says("ATOLL BACKUP BEGIN default/0").ends_with("are changing hands"));
+    cluster.does("KEYSPACE MERGE default CANCEL");
+    cluster.comes_to_rest();
+    assert_eq!(cluster.says("DBSIZE"), ":300");
+}
+
+#[test]
+fn a_seal_that_comes_after_its_restore_closes_nothing() {
+    let mut trio = Trio::after(&[]);
+    let seal = crate::catalog::Change::Seal { epoch: trio.nodes[0].0.core().catalog().epoch };
+    trio.does(&["ATOLL RESTORE CLOSE default", "ATOLL RESTORE OPEN default"]);
+    assert!(trio.nodes[0].0.core().catalog().has_overtaken(&seal));
+}
