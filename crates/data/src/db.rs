@@ -17,6 +17,7 @@ use wire::{Wire, WireError};
 mod check;
 mod edit;
 mod flushed;
+mod growth;
 mod rehearsal;
 
 pub use flushed::Flushed;
@@ -58,6 +59,7 @@ pub struct Db {
     removals: Vec<u64>,
     pub(crate) sum: Sum,
     max_value: usize,
+    pub(crate) growth: growth::Growth,
     /// What a snapshot is being read from, beside the table's own view.
     pub(crate) view: View,
     /// What was removed and is being freed.
@@ -113,6 +115,7 @@ impl Db {
             removals: Vec::new(),
             sum: Sum::default(),
             max_value,
+            growth: growth::Growth::default(),
             view: View::default(),
             remains: Remains::default(),
             flushed: None,
@@ -338,12 +341,14 @@ impl Db {
         assert!(entry.created <= entry.modified, "written before it was created");
         self.keep(key);
         self.note_size(key, &entry);
+        self.growth.add(key, &entry.value);
         let (expiry, weight) = (entry.expiry, self.sum.weigh(key, &entry));
         let old = self.table.insert(key, Kept { entry, weight });
         self.sum.add(key, weight);
         if let Some(old) = &old {
             self.sum.take(key, old.weight, true);
             self.note_size(key, &old.entry);
+            self.growth.take(key, &old.entry.value);
         } else if self.is_ordered(key) {
             self.ordered.insert(Bytes::from(key));
         }
@@ -371,6 +376,7 @@ impl Db {
         let Kept { entry: old, weight } = self.table.remove(key)?;
         self.sum.take(key, weight, false);
         self.note_size(key, &old);
+        self.growth.take(key, &old.value);
         self.removed(key);
         if let Some(at) = old.expiry {
             let was_indexed = self.expiries.remove(&(at, Bytes::from(key)));

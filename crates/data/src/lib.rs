@@ -126,6 +126,9 @@ pub fn execute(db: &mut Db, cx: Context, args: &Args) -> Reply {
             reply
         }
         Run::Write(run) => {
+            if let Some(refusal) = db.refusal(spec) {
+                return refusal;
+            }
             let any_due = db.any_due(cx.now_ms);
             let mut writer = Writer::new(db, cx);
             if any_due {

@@ -136,6 +136,17 @@ impl Value {
         }
     }
 
+    /// The bytes of its elements: the same on every replica, whatever form it has there.
+    pub(crate) fn logical_len(&self) -> usize {
+        match self {
+            Value::String(bytes) => bytes.len(),
+            Value::Collection(collection) => match &**collection {
+                Collection::SortedSet(set) => set.logical_len(),
+                _ => self.bytes_len() - size_of::<Collection>(),
+            },
+        }
+    }
+
     /// How many elements it has; a string has none, a stream more than entries.
     #[expect(clippy::len_without_is_empty, reason = "an empty collection is never stored")]
     pub fn len(&self) -> usize {

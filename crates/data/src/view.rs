@@ -78,6 +78,11 @@ impl<'a> View<'a> {
         self.db.ordered.range(Bytes::from(from)..)
     }
 
+    /// See [`Db::begin`].
+    pub(crate) fn is_strict(&self) -> bool {
+        self.db.is_strict()
+    }
+
     /// How many keys there are.
     pub fn count(&self) -> usize {
         let due = self.db.due(self.cx.now_ms);

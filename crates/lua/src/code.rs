@@ -126,6 +126,8 @@ pub(crate) struct Proto {
     pub(crate) varargs: bool,
     /// What errors call the operands of an operation, 0 being the last one.
     pub(crate) names: BTreeMap<(u32, u8), (&'static str, Rc<str>)>,
+    /// What all this takes, about.
+    pub(crate) weight: Option<Weight>,
 }
 
 /// A variable around a function.

@@ -128,6 +128,7 @@ impl Heap {
 }
 
 /// Bytes that are in use as long as this lives.
+#[derive(Debug)]
 pub(crate) struct Weight {
     heap: Heap,
     bytes: usize,
@@ -137,6 +138,11 @@ impl Weight {
     pub(crate) fn new(heap: &Heap, bytes: usize) -> Weight {
         heap.charge(bytes);
         Weight { heap: heap.clone(), bytes }
+    }
+
+    pub(crate) fn add(&mut self, bytes: usize) {
+        self.heap.charge(bytes);
+        self.bytes += bytes;
     }
 }
 

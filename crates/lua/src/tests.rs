@@ -8,12 +8,16 @@ impl Host for Nobody {
     }
 }
 
-const LIMITS: Limits = Limits { steps: 500_000, bytes: 16 << 20 };
+const LIMITS: Limits = Limits { steps: 500_000, bytes: 16 << 20, strict: true };
 
 /// What a script returns, as text; errors begin with `!`.
 fn run(source: &str) -> String {
+    run_within(LIMITS, source)
+}
+
+fn run_within(limits: Limits, source: &str) -> String {
     let mut nobody = Nobody;
-    let mut vm = Vm::new(&mut nobody, LIMITS);
+    let mut vm = Vm::new(&mut nobody, limits);
     vm.globals().freeze();
     match vm.run("t", source.as_bytes()) {
         Ok(value) => String::from_utf8_lossy(&value.show()).into_owned(),
@@ -321,4 +325,91 @@ fn what_the_library_does_is_paid_for() {
     ] {
         assert_eq!(run(source), end, "{source}");
     }
+}
+
+#[test]
+fn strict_limits_count_what_was_free() {
+    let limits = Limits { steps: 20_000, ..LIMITS };
+    for call in [
+        "struct.size, s",
+        "struct.pack, s",
+        "struct.unpack, s, ''",
+        "struct.unpack, 's', s",
+        "struct.pack, 'sb', s",
+        "tonumber, s, 16",
+        "loadstring, '', s",
+        "assert, false, s",
+        "error, s",
+        "rawequal, s, s",
+        "rawget, t, s",
+        "rawset, t, s, 1",
+        "next, t, s",
+        "table.maxn, t",
+        "string.find, '', s",
+        "string.gmatch, s, ''",
+        "string.gsub, '', open, ''",
+        "string.format, '%s%d', s",
+        "table.concat, {s, t}",
+        "cjson.encode, t",
+        "string.gsub, s:sub(-32), '.+', many",
+    ] {
+        let source = format!(
+            "local s = (' '):rep(2e4) local t, open, many = {{[s] = next}}, '[' .. s, ('%0'):rep(300) .. '%9' \
+             for i = 1, 100 do pcall({call}) end return 1"
+        );
+        assert_eq!(run_within(Limits { strict: false, ..limits }, &source), "1", "{call}");
+        assert_eq!(run_within(limits, &source), "!it takes too many steps", "{call}");
+    }
+}
+
+#[test]
+fn code_and_captures_count() {
+    let limits = Limits { bytes: 1 << 20, ..LIMITS };
+    for (source, end) in [
+        ("assert(loadstring('x=' .. ('a+'):rep(1e4) .. 'a', ''))", "too much memory"),
+        (
+            "local t = {} for i = 1, 20 do t[i] = assert(loadstring(('f()'):rep(1e3), '')) end",
+            "too much memory",
+        ),
+        (
+            "local a = ('a'):rep(5e4) \
+             assert(loadstring('local ' .. a .. (' return function()'):rep(30) .. a .. '()' .. (' end'):rep(30), ''))",
+            "too much memory",
+        ),
+        (
+            "loadstring(('local a' .. (',a'):rep(190) .. ' return function()'):rep(20) .. ('b=b '):rep(2e3))",
+            "too many steps",
+        ),
+        (
+            "pcall(string.match, ('a'):rep(5e4), ('('):rep(31) .. '.*' .. (')'):rep(31) .. '(')",
+            "too much memory",
+        ),
+    ] {
+        assert_eq!(run_within(Limits { strict: false, ..limits }, source), "nil", "{source}");
+        assert!(run_within(limits, source).contains(end), "{source}");
+    }
+    let dropped = "for i = 1, 20 do assert(loadstring(('f()'):rep(1e3))) end";
+    assert_eq!(run_within(limits, dropped), "nil");
+}
+
+#[test]
+fn nan_has_no_sign() {
+    let source = "local t = {[0.5] = 1} return next(t, 0/0) == next(t, -(0/0))";
+    assert_eq!(run_within(Limits { strict: false, ..LIMITS }, source), "false");
+    assert_eq!(run(source), "true");
+}
+
+#[test]
+fn the_least_level_does_not_overflow() {
+    assert_eq!(run("error('x', -1/0)"), "!1: x");
+}
+
+#[test]
+fn the_least_offset_does_not_overflow() {
+    assert!(run("struct.unpack('b', 'x', -1/0)").contains("too short"));
+}
+
+#[test]
+fn an_argument_before_the_object_does_not_overflow() {
+    assert_eq!(run("return ({[cmsgpack.pack] = type, f = table.foreach}):f(xpcall)"), "false");
 }

@@ -4,6 +4,7 @@ use crate::code::{ALL, Closure, Op, Want};
 use crate::compile::compile;
 use crate::heap::{Heap, Node};
 use crate::library;
+use crate::number::plain;
 use crate::table::Table;
 use crate::value::Value;
 use alloc::rc::Rc;
@@ -23,6 +24,9 @@ pub struct Limits {
     pub steps: u64,
     /// Bytes of strings and tables at once.
     pub bytes: usize,
+    /// Whether all is counted. If not, some work and compiled code are free and `next` sees the sign of a NaN, as
+    /// scripts in older logs expect.
+    pub strict: bool,
 }
 
 /// Functions that the embedder adds.
@@ -89,6 +93,7 @@ pub struct Vm<'h> {
     /// How many results the last operation left that leaves all.
     pub(crate) many: usize,
     pub(crate) steps: u64,
+    pub(crate) strict: bool,
     nested: usize,
     /// How many values are held as `...`.
     held: usize,
@@ -118,7 +123,7 @@ impl<'h> Vm<'h> {
         let frame = Frame { closure, pc: 0, locals: 0, varargs: Vec::new(), want: 0 };
         let (callers, operands, locals) = (Vec::new(), Vec::new(), Vec::new());
         let (many, nested, held, chunk) = (0, 0, 0, String::new());
-        let steps = limits.steps;
+        let Limits { steps, strict, .. } = limits;
         Vm {
             heap,
             host,
@@ -130,6 +135,7 @@ impl<'h> Vm<'h> {
             locals,
             many,
             steps,
+            strict,
             nested,
             held,
             chunk,
@@ -182,7 +188,11 @@ impl<'h> Vm<'h> {
     /// Makes a function of a script.
     pub(crate) fn load(&mut self, chunk: &str, source: &[u8]) -> Result<Value, Fault> {
         self.spend(source.len())?;
-        let proto = compile(&self.heap, chunk, source).map_err(Fault::Text)?;
+        let proto = match compile(&self.heap, chunk, source, self.strict.then_some(&mut self.steps))
+        {
+            Err(_) if self.strict && self.steps == 0 => return Err(self.exhausted()),
+            proto => proto.map_err(Fault::Text)?,
+        };
         Ok(Value::Function(Rc::new(Closure::new(&self.heap, proto, Vec::new()))))
     }
 
@@ -197,13 +207,27 @@ impl<'h> Vm<'h> {
         self.room(0)
     }
 
+    /// Pays for reading or copying so many bytes, if limits are [strict](Limits::strict).
+    pub(crate) fn read(&mut self, bytes: usize) -> Result<(), Fault> {
+        if self.strict { self.spend(bytes / 16) } else { Ok(()) }
+    }
+
+    /// The same for comparing a value with others, at the price that operators pay.
+    pub(crate) fn compare(&mut self, value: &Value) -> Result<(), Fault> {
+        if let Value::String(text) = value { self.read(text.len() / 4) } else { Ok(()) }
+    }
+
     /// The entry after `key`. What was removed from a list costs nothing to keep, but must be passed.
     pub(crate) fn next(
         &mut self,
         table: &Table,
         key: &Value,
     ) -> Result<Option<(Value, Value)>, Fault> {
-        let found = table.next(key);
+        self.compare(key)?;
+        let found = match key {
+            Value::Number(number) if self.strict => table.next(&Value::Number(plain(*number))),
+            key => table.next(key),
+        };
         let from = if let Value::Number(from) = key { *from as usize } else { 0 };
         let to = match &found {
             Some((Value::Number(to), _)) => *to as usize,
@@ -231,6 +255,26 @@ impl<'h> Vm<'h> {
     pub(crate) fn string(&mut self, bytes: Vec<u8>) -> Result<Value, Fault> {
         self.spend(bytes.len() / 16)?;
         Ok(self.heap.string(bytes))
+    }
+
+    /// The string that `write` makes. What it has written before an error is paid for as well.
+    pub(crate) fn build(
+        &mut self,
+        write: impl FnOnce(&mut Self, &mut Vec<u8>) -> Result<(), Fault>,
+    ) -> Result<Value, Fault> {
+        let mut out = Vec::new();
+        match write(self, &mut out) {
+            Ok(()) => self.string(out),
+            Err(fault) => Err(self.wasted(out.len(), fault)),
+        }
+    }
+
+    /// An error after work on so many bytes, which are paid for: it may be caught, and made again.
+    pub(crate) fn wasted(&mut self, bytes: usize, fault: Fault) -> Fault {
+        match fault {
+            Fault::Spent(_) => fault,
+            _ => self.read(bytes).err().unwrap_or(fault),
+        }
     }
 
     // Calls.
@@ -289,6 +333,9 @@ impl<'h> Vm<'h> {
                 fault => return Err(fault),
             },
         };
+        if let Value::String(text) = &value {
+            self.read(text.len())?; // Whoever threw it has put it together.
+        }
         if self.callers.len() > callers {
             self.callers.truncate(callers + 1);
             self.frame = self.callers.pop().expect("who called");
@@ -358,7 +405,7 @@ impl<'h> Vm<'h> {
     fn bad_argument(&self, name: &str, fault: Fault) -> Fault {
         let Fault::Argument(nth, text) = fault else { return fault };
         let method = self.named(0).is_some_and(|(kind, _)| *kind == "method");
-        match nth - usize::from(method) {
+        match nth.wrapping_sub(usize::from(method)) {
             0 => Fault::Text(format!("calling '{name}' on bad self ({text})")),
             nth => Fault::Text(format!("bad argument #{nth} to '{name}' ({text})")),
         }
@@ -421,9 +468,9 @@ impl<'h> Vm<'h> {
 }
 
 /// What is wrong with a text that is no script.
-pub fn check(chunk: &str, source: &[u8]) -> Result<(), String> {
-    let heap = Heap::new(usize::MAX);
-    compile(&heap, chunk, source).map(|_| ())
+pub fn check(chunk: &str, source: &[u8], mut limits: Limits) -> Result<(), String> {
+    let heap = Heap::new(limits.bytes);
+    compile(&heap, chunk, source, limits.strict.then_some(&mut limits.steps)).map(|_| ())
 }
 
 fn line_of(frame: &Frame) -> u32 {

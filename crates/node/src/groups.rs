@@ -229,7 +229,7 @@ impl Node {
             return Err(None);
         }
         let full = self.is_full() && !self.on_disk.contains(&id);
-        let limit = self.config.max_value;
+        let (limit, strict) = (self.config.max_value, self.level >= crate::level::STRICT);
         let Some(group) = self.groups.get_mut(&id) else { return Err(None) };
         if group.is_quarantined() {
             return Err(None);
@@ -240,7 +240,7 @@ impl Node {
             if full {
                 body.operation = body.operation.without_room();
             }
-            Proposal { stamp, seed: rng.next_u64(), limit, body }
+            Proposal { stamp, seed: rng.next_u64(), limit, strict, body }
         };
         let scripts = bodies.iter().any(|body| body.operation.has_scripts());
         let payloads = if scripts && group.may_rehearse(self.config.planted) {

@@ -32,6 +32,7 @@
 //! | 16 | `default` is closed while it is restored; fences of keyspaces that are gone are lifted; `EVAL_TAG_OWN`; |
 //! | | users and contracts change only from what the gateway knew; no split into fewer replicas; |
 //! | | several owners of a partition leave |
+//! | 17 | strict entries: what one adds is bounded; scripts pay for all they do, and keep to `max-value` |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -46,7 +47,7 @@ use protocol::Effects;
 use stdx::{Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 16;
+pub const LEVEL: u16 = 17;
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -166,6 +167,8 @@ pub(crate) const AMEND: u16 = 16;
 pub(crate) const FULL_SPLITS: u16 = 16;
 /// And owners that leave one after the other.
 pub(crate) const IN_TURNS: u16 = 16;
+/// And entries that are strict.
+pub(crate) const STRICT: u16 = 17;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

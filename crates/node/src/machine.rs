@@ -190,6 +190,7 @@ impl Machine {
         if let State::Keyspace(keys) = &mut self.state {
             keys.db.set_max_value(proposal.limit);
             keys.db.expire_due(self.time.millis(), EXPIRE_PER_ENTRY);
+            keys.db.begin(proposal.strict);
             keys.waiters.time_out(self.time.millis());
         }
         let Some(session) = &proposal.body.session else {
@@ -331,6 +332,9 @@ impl Machine {
                 keys.read_slice(&body.operation, attempt, self.time, self.planted)?
         {
             return Ok(Outcome::Done(vec![reply]));
+        }
+        if let Some(keys) = self.keys_mut() {
+            keys.db.begin(level >= crate::level::STRICT);
         }
         let early = self.planted.is(Mutant::ReadBeforeExpiry);
         let committed_ms = if early { now_ms } else { self.time.millis() };

@@ -3,7 +3,7 @@
 use placement::Slice;
 use stdx::{Bytes, NodeId, WallClock};
 use wire::resp::{Args, Reply};
-use wire::{wire_enum, wire_struct};
+use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 
 use crate::backup::Export;
 use crate::catalog::Change;
@@ -20,11 +20,36 @@ pub struct Proposal {
     pub seed: u64,
     /// The longest value a command may make, in bytes: as the leader is configured, so that replicas agree.
     pub limit: usize,
+    /// Whether the bounds of feature level 17 hold for it ([`data::Db::begin`]).
+    pub strict: bool,
     /// What to do.
     pub body: Body,
 }
 
-wire_struct!(Proposal { stamp, seed, limit, body });
+/// A bit that no limit has. A sealed limit takes ten bytes anyway.
+const STRICT: u64 = 1 << 62;
+
+impl Proposal {
+    /// `limit` and `strict`, as they are written.
+    pub(crate) fn limits(&self) -> u64 {
+        self.limit as u64 | if self.strict { STRICT } else { 0 }
+    }
+}
+
+impl Wire for Proposal {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.stamp.encode(out);
+        (self.seed, self.limits()).encode(out);
+        self.body.encode(out);
+    }
+
+    fn decode(from: &mut Reader<'_>) -> Result<Proposal, WireError> {
+        let stamp = WallClock::decode(from)?;
+        let (seed, limits) = <(u64, u64)>::decode(from)?;
+        let limit = usize::try_from(limits & !STRICT).map_err(|_| WireError::Invalid("limit"))?;
+        Ok(Proposal { stamp, seed, limit, strict: limits & STRICT != 0, body: Body::decode(from)? })
+    }
+}
 
 /// A request of a gateway, the same bytes however often it is sent.
 #[derive(Clone, Debug, PartialEq)]

@@ -89,7 +89,7 @@ pub(crate) fn command(group: GroupId, proposal: &Proposal, room: &mut Vec<u8>) -
     proposal.stamp.encode(room);
     let at = room.len();
     room.extend_from_slice(&wide(chance));
-    room.extend_from_slice(&wide(proposal.limit as u64));
+    room.extend_from_slice(&wide(proposal.limits()));
     proposal.body.encode(room);
     let sum = crc32c(room);
     room[at..at + WIDE].copy_from_slice(&wide(chance | u64::from(sum)));

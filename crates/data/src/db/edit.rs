@@ -21,7 +21,7 @@ impl Db {
         cx: Context,
     ) -> bool {
         self.keep(key);
-        let (sum, remains) = (&mut self.sum, &mut self.remains);
+        let (sum, remains, growth) = (&mut self.sum, &mut self.remains, &mut self.growth);
         let written = self.table.change(key, |kept| {
             let Kept { entry, weight } = kept;
             if entry.is_due(cx.now_ms) {
@@ -34,6 +34,7 @@ impl Db {
             match place {
                 Some(place) => place.copy_from_slice(bytes),
                 None => {
+                    growth.resize(entry.value.logical_len(), bytes.len());
                     let new = Value::String(Bytes::from(bytes));
                     remains.take(core::mem::replace(&mut entry.value, new));
                 }
@@ -85,11 +86,13 @@ impl Db {
                 }
             }
         } else {
-            let sum = &mut self.sum;
+            let (sum, growth) = (&mut self.sum, &mut self.growth);
             self.table.change(key, |Kept { entry, weight }| {
+                let before = entry.value.logical_len();
                 if write(entry) && !sum.planted.is(Mutant::SumSkipsEdits) {
                     sum.reweigh(key, entry, weight);
                 }
+                growth.resize(before, entry.value.logical_len());
                 gone = entry.value.is_gone();
             });
         }

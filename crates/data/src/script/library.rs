@@ -4,7 +4,7 @@
 //! behind that. So the log has all that is executed, whatever becomes of the library, and each call begins with the
 //! library as it was written: what it keeps in local variables is gone afterwards, on every replica.
 
-use super::redis::{Redis, library};
+use super::redis::{Redis, length, library};
 use super::{Access, LIMITS, Reach, failed, one_line};
 use crate::db::Db;
 use crate::view::View;
@@ -107,6 +107,28 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+/// What it costs to go through named arguments, in bytes: their strings, and the places of their lists.
+pub(super) fn named_length(given: &[Value]) -> usize {
+    /// [`by_name`] knows four names, and ends at any other.
+    const SEEN: usize = 5;
+    /// A flag is copied and kept.
+    const FLAG: usize = 512;
+    let [Value::Table(named)] = given else { return 0 };
+    let entries = core::iter::successors(named.next(&Value::Nil), |(key, _)| named.next(key));
+    let mut bytes = named.len() * size_of::<u64>();
+    for (key, value) in entries.take(SEEN) {
+        if let Value::Table(list) = &value {
+            bytes += listed(list).map(|flag| FLAG + length(&[flag])).sum::<usize>();
+        }
+        bytes += length(&[key, value]);
+    }
+    bytes
+}
+
+fn listed(list: &Table) -> impl Iterator<Item = Value> {
+    (1..).map(|at| list.at(at)).take_while(|flag| !flag.is_nil())
+}
+
 /// Named arguments of `redis.register_function`.
 fn by_name(named: &Table) -> Result<(String, Value, Function), String> {
     const CALL: &str = "redis.register_function";
@@ -141,8 +163,7 @@ fn flags(value: &Value) -> Result<Vec<String>, String> {
             "flags argument to redis.register_function must be a table representing function flags";
         return Err(wrong.into());
     };
-    let given = (1..).map(|at| list.at(at)).take_while(|flag| !flag.is_nil());
-    let known = given.map(|flag| {
+    let known = listed(list).map(|flag| {
         let flag = flag.to_bytes().map(|flag| text(&flag)).unwrap_or_default();
         FLAGS.contains(&flag.as_str()).then_some(flag).ok_or_else(|| "unknown flag given".into())
     });
@@ -157,6 +178,7 @@ impl Library {
         let view = View::new(&db, Context::default());
         let mut redis = Redis::new(Access::Read(&view), Vec::new(), Reach::Near, false);
         redis.registry = Some(Rc::clone(&registry));
+        redis.strict = true; // No log depends on it.
         // It runs at one node, while others wait for that.
         let mut vm = Vm::new(&mut redis, Limits { steps: LIMITS.steps / 10, ..LIMITS });
         let table = library(vm.heap(), true);

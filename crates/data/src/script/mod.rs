@@ -29,7 +29,7 @@ use redis::Redis;
 use wire::resp::{Args, Reply};
 
 /// Its own steps take a second or so at most, and less than a node may be silent for. What it calls takes its own time.
-const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20 };
+const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20, strict: true };
 /// What errors call a script.
 const CHUNK: &str = "user_script";
 
@@ -58,7 +58,7 @@ pub fn no_function() -> Reply {
 /// Whether a text is a script; else what is wrong with it.
 pub fn check(script: &[u8]) -> Result<(), Reply> {
     let (body, _) = header(script)?;
-    lua::check(CHUNK, body).map_err(|text| malformed(&text))
+    lua::check(CHUNK, body, LIMITS).map_err(|text| malformed(&text))
 }
 
 fn malformed(text: &str) -> Reply {
@@ -115,7 +115,8 @@ fn run_for(
     let registry = Rc::new(Registry::default());
     redis.registry = header.calls.is_some().then(|| Rc::clone(&registry));
     redis.caller = caller;
-    let mut vm = Vm::new(&mut redis, Limits { steps, ..LIMITS });
+    let limits = Limits { steps, strict: redis.strict, ..LIMITS };
+    let mut vm = Vm::new(&mut redis, limits);
     vm.seed(seed);
     let table = |range: core::ops::Range<usize>| {
         let values = range.map(|i| vm.heap().string(args.get(i))).collect();

@@ -1,7 +1,7 @@
 //! The library `redis`.
 
 use super::convert::{error, value};
-use super::library::Registry;
+use super::library::{Registry, named_length};
 use super::{Access, Budget, Caller, Reach, publishes};
 use crate::spec::{Group, Run, Spec, arity_ok, keys, lookup};
 use alloc::borrow::Cow;
@@ -78,6 +78,9 @@ pub(super) struct Redis<'s, 'd, 'c> {
     unready: bool,
     /// The bytes of all arguments so far.
     passed: usize,
+    /// See [`crate::Db::begin`].
+    pub(super) strict: bool,
+    max_value: usize,
 }
 
 type Answer = Result<Reply, String>;
@@ -89,10 +92,12 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         reach: Reach,
         writes: bool,
     ) -> Self {
-        let (cx, planted) = match &access {
-            Access::Read(view) => (view.cx(), view.planted()),
-            Access::Write(writer) => (writer.cx(), writer.planted()),
+        let view = match &access {
+            Access::Read(view) => *view,
+            Access::Write(writer) => &writer.view(),
         };
+        let (cx, planted) = (view.cx(), view.planted());
+        let (strict, max_value) = (view.is_strict(), view.max_value());
         let (resp3, seed, registry, unready) = (false, cx.seed, None, false);
         Redis {
             caller: None,
@@ -106,6 +111,8 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             registry,
             unready,
             passed: 0,
+            strict,
+            max_value,
         }
     }
 
@@ -131,6 +138,12 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         }
         if !arity_ok(spec, args) {
             return Err("ERR Wrong number of args calling Redis command from script".into());
+        }
+        if self.strict && args.iter().any(|word| word.len() > self.max_value) {
+            return Err(format!(
+                "ERR an argument is longer than max-value ({} bytes)",
+                self.max_value
+            ));
         }
         if spec.group == Group::Stream && crate::may_wait(spec, args) {
             let name = String::from_utf8_lossy(args.name());
@@ -250,13 +263,15 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
     }
 
     /// Arguments are copied or hashed, which the interpreter does not count.
-    fn pass(&mut self, given: &[Value]) -> Result<(), Fault> {
-        if let Some(caller) = &mut self.caller {
-            self.passed += length(given);
-            caller.spend((length(given) / BYTES_A_STEP) as u64, 0);
-            if (self.passed / BYTES_A_STEP) as u64 > super::LIMITS.steps {
-                return Err(Fault::Spent("it passes too many bytes to commands"));
-            }
+    fn pass(&mut self, bytes: usize) -> Result<(), Fault> {
+        match &mut self.caller {
+            Some(caller) => caller.spend((bytes / BYTES_A_STEP) as u64, 0),
+            None if self.strict => {}
+            None => return Ok(()),
+        }
+        self.passed += bytes;
+        if (self.passed / BYTES_A_STEP) as u64 > super::LIMITS.steps {
+            return Err(Fault::Spent("it passes too many bytes to commands"));
         }
         Ok(())
     }
@@ -291,7 +306,7 @@ fn command(given: &[Value]) -> Result<Args, &'static str> {
 }
 
 /// The bytes of all strings among them.
-fn length(values: &[Value]) -> usize {
+pub(super) fn length(values: &[Value]) -> usize {
     values.iter().map(|value| if let Value::String(text) = value { text.len() } else { 0 }).sum()
 }
 
@@ -301,7 +316,8 @@ fn is_error(value: &Value) -> bool {
 
 impl Host for Redis<'_, '_, '_> {
     fn call(&mut self, heap: &Heap, function: u8, given: &[Value]) -> Result<Vec<Value>, Fault> {
-        self.pass(given)?;
+        let walks = self.strict && FUNCTIONS[usize::from(function)] == REGISTER;
+        self.pass(length(given) + if walks { named_length(given) } else { 0 })?;
         let throw = |text: &str| Err(Fault::Thrown(error(heap, text)));
         let line = |name: &str| match given {
             [Value::String(text)] => {

@@ -85,3 +85,47 @@ fn one_long_string_is_not_copied_without_end() {
         assert!(matches!(&reply, Reply::Error(text) if text.contains(said)), "{script}");
     }
 }
+
+#[test]
+fn strict_entries_are_bounded() {
+    let register = |named: &str| {
+        format!(
+            "#!lua calls=f\nlocal s,t=('x'):rep(1e6),{{}} for i=1,1e4 do t[i]='' end \
+             for i=1,700 do pcall(redis.register_function,{{a=1,{named}}}) end \
+             redis.register_function('f',function() end)"
+        )
+    };
+    let copies = " for i=1,300 do redis.call('copy','k',i) end";
+    for (script, said) in [
+        (format!("redis.call('setrange','k',1e6,'x') {copies}"), "added at once"),
+        (format!("redis.call('zadd','k',1,('x'):rep(1e6)) {copies}"), "added at once"),
+        ("redis.call('set','k',('x'):rep(2^20+1))".into(), "max-value"),
+        (register("flags=t"), "too many bytes"),
+        (register("description=s"), "too many bytes"),
+        ("local s=('x'):rep(1e6) for i=1,2e3 do rawget({},s) end".into(), "too many steps"),
+    ] {
+        let [before, now] = [false, true].map(|strict| {
+            let mut db = Db::new(1 << 20);
+            db.begin(strict);
+            let mut caller = crate::script::Caller::new(&|_, _| Ok(()), None);
+            caller.execute(&mut db, at(1, 1), &["EVAL", &script, "0"].iter().collect())
+        });
+        assert_eq!(before, Reply::Null, "{script}");
+        assert!(seen(&now).contains(said), "{script}: {now:?}");
+    }
+}
+
+/// A replica that has its values from a snapshot must refuse at the same command.
+#[test]
+fn growth_is_that_of_the_contents() {
+    for seed in 0..10 {
+        let (mut prng, mut db) = (Prng::new(seed), Db::default());
+        let workload = Workload { names: 1_000, keys: 2, wrong: 6 };
+        for index in 1..2_000 {
+            execute(&mut db, at(1, index), &workload.command(&mut prng));
+        }
+        let mut loaded = Db::default();
+        db.each(|key, entry| loaded.insert(key, wire::decode_all(&wire::encode(entry)).unwrap()));
+        assert_eq!(db.growth, loaded.growth, "seed {seed}");
+    }
+}

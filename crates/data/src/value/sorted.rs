@@ -54,6 +54,11 @@ impl SortedSet {
         self.by_score.bytes_len() + self.by_member.as_ref().map_or(0, |tree| tree.bytes_len())
     }
 
+    /// The same without the index by names, which one replica may have and another not.
+    pub(crate) fn logical_len(&self) -> usize {
+        self.by_score.bytes_len()
+    }
+
     /// The score of a member.
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         self.find(member).1

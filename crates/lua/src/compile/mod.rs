@@ -6,7 +6,7 @@ mod scope;
 mod statement;
 
 use crate::code::{Named, Op, Proto};
-use crate::heap::Heap;
+use crate::heap::{Heap, Weight};
 use crate::value::Value;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -15,15 +15,22 @@ use scope::Function;
 
 /// How deep blocks, functions and expressions may lie within each other.
 const LEVELS: usize = 150;
+/// About what is kept of a token, in bytes: operations, their lines, and what errors call their operands.
+const TOKEN: usize = 64;
 
-/// Compiles a script; an error says where it is.
-pub(crate) fn compile(heap: &Heap, chunk: &str, source: &[u8]) -> Result<Rc<Proto>, String> {
+/// Compiles a script; an error says where it is. With `steps` it pays from them, and the code counts in the heap.
+pub(crate) fn compile(
+    heap: &Heap,
+    chunk: &str,
+    source: &[u8],
+    steps: Option<&mut u64>,
+) -> Result<Rc<Proto>, String> {
     let mut lexer = Lexer::new(source);
     let token = lexer.next().map_err(|wrong| place(chunk, 1, wrong, "<eof>"))?;
     let line = lexer.line;
     let (ahead, functions, level) = (None, Vec::new(), 0);
     let mut compiler =
-        Compiler { heap, chunk, lexer, token, now: line, line, ahead, functions, level };
+        Compiler { heap, steps, chunk, lexer, token, now: line, line, ahead, functions, level };
     compiler.open(true);
     compiler.block()?;
     if compiler.token != Token::End {
@@ -41,6 +48,7 @@ type Done = Result<(), String>;
 
 struct Compiler<'a> {
     heap: &'a Heap,
+    steps: Option<&'a mut u64>,
     chunk: &'a str,
     lexer: Lexer<'a>,
     token: Token,
@@ -59,6 +67,18 @@ impl Compiler<'_> {
         self.functions.last_mut().expect("one is being compiled")
     }
 
+    /// Pays for work, and for bytes that the function keeps.
+    fn pay(&mut self, steps: usize, bytes: usize) -> Done {
+        let Some(left) = self.steps.as_deref_mut() else { return Ok(()) };
+        *left = left.saturating_sub(steps as u64);
+        if *left == 0 || !self.heap.has_room(bytes) {
+            return Err(self.wrong("chunk needs too much memory or too many steps"));
+        }
+        let heap = self.heap;
+        self.function().proto.weight.get_or_insert_with(|| Weight::new(heap, 0)).add(bytes);
+        Ok(())
+    }
+
     // Tokens.
 
     fn wrong(&self, what: &str) -> String {
@@ -75,6 +95,7 @@ impl Compiler<'_> {
     }
 
     fn advance(&mut self) -> Result<Token, String> {
+        self.pay(0, TOKEN)?;
         self.line = self.now;
         let (next, line) = match self.ahead.take() {
             Some(ahead) => ahead,

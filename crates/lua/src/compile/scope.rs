@@ -77,6 +77,8 @@ impl Compiler<'_> {
     }
 
     fn resolve_in(&mut self, nth: usize, name: &str) -> Result<Place, String> {
+        let known = self.functions[nth].locals.len() + self.functions[nth].upvalues.len();
+        self.pay(known * (1 + name.len() / 64) / 16, 0)?;
         let function = &self.functions[nth];
         if let Some(local) = function.locals.iter().rposition(|local| &**local == name) {
             return Ok(Place::Local(local as u16));
@@ -96,6 +98,7 @@ impl Compiler<'_> {
         if self.functions[nth].upvalues.len() == UPVALUES {
             return Err(self.wrong(&format!("function has more than {UPVALUES} upvalues")));
         }
+        self.pay(1 + name.len() / 16, name.len())?;
         let function = &mut self.functions[nth];
         function.upvalues.push(name.into());
         function.proto.captures.push(capture);

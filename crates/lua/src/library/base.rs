@@ -68,7 +68,7 @@ fn collect(_: &mut Vm<'_>, _: Vec<Value>) -> Results {
 fn error(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let level = args::integer_or(&given, 1, 1)?;
     let value = given.into_iter().next().unwrap_or(Value::Nil);
-    let place = match usize::try_from(level - 1) {
+    let place = match usize::try_from(level.wrapping_sub(1)) {
         Ok(outwards) => vm.place(outwards),
         Err(_) => String::new(),
     };
@@ -124,6 +124,7 @@ fn load_string(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let source = args::text(&given, 0)?;
     let name = if args::is_none(&given, 1) { source.clone() } else { args::text(&given, 1)? };
     let first = name.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    vm.read(first.len())?;
     let first = String::from_utf8_lossy(first);
     let chunk = match first.strip_prefix(['@', '=']) {
         Some(name) => name.to_string(),
@@ -190,15 +191,18 @@ fn xpcall(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     }
 }
 
-fn raw_equal(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
+fn raw_equal(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
+    vm.compare(given.get(1).unwrap_or(&Value::Nil))?;
     one(Value::Bool(args::any(&given, 0)?.same(args::any(&given, 1)?)))
 }
 
-fn raw_get(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
+fn raw_get(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
+    vm.compare(given.get(1).unwrap_or(&Value::Nil))?;
     one(args::table(&given, 0)?.get(args::any(&given, 1)?))
 }
 
 fn raw_set(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
+    vm.compare(given.get(1).unwrap_or(&Value::Nil))?;
     vm.assign(args::table(&given, 0)?, args::any(&given, 1)?, args::any(&given, 2)?.clone())?;
     one(given[0].clone())
 }
@@ -216,7 +220,7 @@ fn select(_: &mut Vm<'_>, mut given: Vec<Value>) -> Results {
     Ok(given.split_off(from as usize))
 }
 
-fn to_number(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
+fn to_number(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let base = args::integer_or(&given, 1, 10)?;
     if base == 10 {
         return one(args::any(&given, 0)?.to_number().map_or(Value::Nil, Value::Number));
@@ -224,6 +228,7 @@ fn to_number(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let base = u32::try_from(base).ok().filter(|base| (2..=36).contains(base));
     let base = base.ok_or_else(|| Fault::Argument(2, "base out of range".into()))?;
     let text = args::text(&given, 0)?;
+    vm.read(text.len())?;
     let text = core::str::from_utf8(&text)
         .unwrap_or("?")
         .trim_matches([' ', '\t', '\n', '\r', '\x0b', '\x0c']);

@@ -19,9 +19,7 @@ fn encode(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     if given.len() != 1 {
         return Err(Fault::Argument(1, "expected 1 argument".into()));
     }
-    let mut out = Vec::new();
-    write(vm, &given[0], &mut out, 0)?;
-    one(vm.string(out)?)
+    one(vm.build(|vm, out| write(vm, &given[0], out, 0))?)
 }
 
 fn write(vm: &mut Vm<'_>, value: &Value, out: &mut Vec<u8>, depth: usize) -> Result<(), Fault> {

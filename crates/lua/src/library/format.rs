@@ -18,8 +18,12 @@ struct Directive {
 }
 
 pub(super) fn format(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let template = args::text(&given, 0)?;
-    let (mut out, mut rest, mut next) = (Vec::new(), &template[..], 1);
+    one(vm.build(|vm, out| write(vm, &given, out))?)
+}
+
+fn write(vm: &Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
+    let template = args::text(given, 0)?;
+    let (mut rest, mut next) = (&template[..], 1);
     while let Some((byte, after)) = rest.split_first() {
         rest = after;
         if *byte != b'%' {
@@ -34,12 +38,12 @@ pub(super) fn format(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
         let directive = Directive::read(&mut rest)?;
         let letter = rest.first().copied().unwrap_or(0);
         rest = rest.get(1..).unwrap_or_default();
-        let text = directive.write(letter, &given, next)?;
+        let text = directive.write(letter, given, next)?;
         vm.room(out.len() + text.len())?;
         out.extend_from_slice(&text);
         next += 1;
     }
-    one(vm.string(out)?)
+    Ok(())
 }
 
 fn digits(from: &mut &[u8]) -> Result<usize, Fault> {

@@ -107,7 +107,7 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
     }
 
     /// Where the class that begins at `from` ends.
-    fn end_of_class(&self, from: usize) -> Result<usize, Fault> {
+    fn end_of_class(&mut self, from: usize) -> Result<usize, Fault> {
         match self.pattern[from] {
             b'%' if from + 1 == self.pattern.len() => fail("malformed pattern (ends with '%')"),
             b'%' => Ok(from + 2),
@@ -116,7 +116,10 @@ impl<'a, 'v, 'h> Matcher<'a, 'v, 'h> {
                 let first = at;
                 loop {
                     match self.pattern.get(at) {
-                        None => return fail("malformed pattern (missing ']')"),
+                        None => {
+                            self.vm.read(at - from)?;
+                            return fail("malformed pattern (missing ']')");
+                        }
                         Some(b']') if at > first => return Ok(at + 1),
                         Some(b'%') => at += 2,
                         Some(_) => at += 1,

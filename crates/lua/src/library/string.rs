@@ -90,7 +90,14 @@ fn captured(heap: &Heap, subject: &[u8], capture: Capture) -> Result<Value, Faul
     }
 }
 
-fn all_captured(matcher: &Matcher<'_, '_, '_>, whole: (usize, usize)) -> Results {
+fn all_captured(matcher: &mut Matcher<'_, '_, '_>, whole: (usize, usize)) -> Results {
+    if matcher.vm.strict {
+        // Captures may lie within each other, and each is a copy.
+        let length = |it: &Capture| if let Capture::Part(from, to) = it { to - from } else { 0 };
+        let bytes = matcher.captures.iter().map(length).sum();
+        matcher.vm.room(bytes)?;
+        matcher.vm.read(bytes)?;
+    }
     let (heap, subject) = (&matcher.vm.heap, matcher.subject);
     if matcher.captures.is_empty() {
         return one(captured(heap, subject, Capture::Part(whole.0, whole.1))?);
@@ -102,6 +109,7 @@ fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
     let (text, pattern) = (args::text(given, 0)?, args::text(given, 1)?);
     let start = place(args::integer_or(given, 2, 1)?, text.len()).saturating_sub(1).min(text.len());
     let plain = given.get(3).is_some_and(Value::is_true);
+    vm.read(pattern.len())?;
     let special = pattern.iter().any(|byte| b"^$*+?.([%-".contains(byte));
     if find && (plain || !special) {
         vm.spend((text.len() - start) / 8)?;
@@ -129,7 +137,7 @@ fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
                 results.extend([at + 1, end].map(|at| Value::Number(at as f64)));
             }
             if !find || !matcher.captures.is_empty() {
-                results.extend(all_captured(&matcher, (at, end))?);
+                results.extend(all_captured(&mut matcher, (at, end))?);
             }
             return Ok(results);
         }
@@ -153,6 +161,7 @@ fn position(vm: &mut Vm<'_>, text: &[u8], part: &[u8]) -> Result<Option<usize>, 
 /// The iterator's state is a table: subject, pattern, and where to go on.
 fn gmatch(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let (text, pattern) = (args::text(&given, 0)?, args::text(&given, 1)?);
+    vm.read(text.len() + pattern.len())?;
     let state = vec![vm.heap.string(text), vm.heap.string(pattern), Value::Number(0.0)];
     let state = vm.heap.list(state);
     let meta = vm.heap.table();
@@ -172,7 +181,7 @@ fn gmatch_next(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
         if let Some(end) = matcher.matches(at, 0)? {
             let next = if end == at { end + 1 } else { end };
             state.set(&Value::Number(3.0), Value::Number(next as f64));
-            return all_captured(&matcher, (at, end));
+            return all_captured(&mut matcher, (at, end));
         }
     }
     one(Value::Nil)
@@ -193,7 +202,7 @@ fn gsub(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
         let end = matcher.matches(at, usize::from(anchored))?;
         if let Some(end) = end {
             count += 1;
-            let captures = all_captured(&matcher, (at, end))?;
+            let captures = all_captured(&mut matcher, (at, end))?;
             let new = replacement(vm, &with, captures, &text[at..end])?;
             vm.room(out.len() + new.len())?;
             vm.spend(new.len() / 16)?;
@@ -238,7 +247,12 @@ fn replacement(
     }
 }
 
-fn fill(vm: &Vm<'_>, template: &[u8], captures: &[Value], whole: &[u8]) -> Result<Vec<u8>, Fault> {
+fn fill(
+    vm: &mut Vm<'_>,
+    template: &[u8],
+    captures: &[Value],
+    whole: &[u8],
+) -> Result<Vec<u8>, Fault> {
     let (mut out, mut bytes) = (Vec::new(), template.iter());
     while let Some(byte) = bytes.next() {
         vm.room(out.len())?;
@@ -246,7 +260,8 @@ fn fill(vm: &Vm<'_>, template: &[u8], captures: &[Value], whole: &[u8]) -> Resul
             (b'%', Some(b'0')) => out.extend_from_slice(whole),
             (b'%', Some(digit)) if digit.is_ascii_digit() => {
                 let capture = captures.get(usize::from(digit - b'1'));
-                let capture = capture.ok_or_else(|| Fault::Text("invalid capture index".into()))?;
+                let invalid = || vm.wasted(out.len(), Fault::Text("invalid capture index".into()));
+                let capture = capture.ok_or_else(invalid)?;
                 out.extend_from_slice(&capture.to_bytes().expect("a string or a place"));
             }
             (b'%', other) => out.extend(other),

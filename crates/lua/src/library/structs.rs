@@ -112,8 +112,13 @@ impl<'a> Format<'a> {
 }
 
 fn pack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let text = args::text(&given, 0)?;
-    let (mut format, mut out, mut i) = (Format::new(&text), Vec::new(), 1);
+    one(vm.build(|vm, out| write(vm, &given, out))?)
+}
+
+fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
+    let text = args::text(given, 0)?;
+    vm.read(text.len())?;
+    let (mut format, mut i) = (Format::new(&text), 1);
     while let Some((part, before)) = format.next(out.len())? {
         vm.spend(1)?;
         out.resize(out.len() + before, 0);
@@ -123,21 +128,21 @@ fn pack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
                 continue;
             }
             Part::Int(size, _) => {
-                let value = integer(args::number(&given, i)?);
+                let value = integer(args::number(given, i)?);
                 let mut bytes = value.to_le_bytes().to_vec();
                 bytes.resize(size, if value < 0 { 255 } else { 0 });
                 out.extend(format.ordered(bytes));
             }
             Part::Float => {
-                let value = plain(args::number(&given, i)?) as f32;
+                let value = plain(args::number(given, i)?) as f32;
                 out.extend(format.ordered(value.to_le_bytes().into()));
             }
             Part::Double => {
-                let value = plain(args::number(&given, i)?);
+                let value = plain(args::number(given, i)?);
                 out.extend(format.ordered(value.to_le_bytes().into()));
             }
             Part::Chars(count) => {
-                let text = args::text(&given, i)?;
+                let text = args::text(given, i)?;
                 let count = if count == 0 { text.len() } else { count };
                 let part = text
                     .get(..count)
@@ -146,7 +151,7 @@ fn pack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
                 out.extend_from_slice(part);
             }
             Part::Text => {
-                let text = args::text(&given, i)?;
+                let text = args::text(given, i)?;
                 vm.room(out.len() + text.len())?;
                 out.extend_from_slice(&text);
                 out.push(0);
@@ -154,14 +159,15 @@ fn pack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
         }
         i += 1;
     }
-    one(vm.string(out)?)
+    Ok(())
 }
 
 fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let (text, data) = (args::text(&given, 0)?, args::text(&given, 1)?);
     let start = args::integer_or(&given, 2, 1)?;
-    let start = usize::try_from(start - 1)
+    let start = usize::try_from(start.wrapping_sub(1))
         .map_err(|_| Fault::Argument(3, "offset must be 1 or greater".into()))?;
+    vm.read(text.len())?;
     let (mut format, mut at, mut values) = (Format::new(&text), start, Vec::new());
     let short = || Fault::Argument(2, "data string too short".into());
     while let Some((part, before)) = format.next(at)? {
@@ -184,7 +190,8 @@ fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
             (Part::Chars(count), _) => count,
             (Part::Text, _) => {
                 let end = rest.iter().position(|byte| *byte == 0);
-                end.ok_or_else(|| Fault::Text("unfinished string in data".into()))? + 1
+                let unfinished = || Fault::Text("unfinished string in data".into());
+                end.ok_or_else(|| vm.wasted(rest.len(), unfinished()))? + 1
             }
         };
         let bytes = rest.get(..size).ok_or_else(short)?;
@@ -217,8 +224,9 @@ fn read(part: Part, bytes: &[u8]) -> f64 {
     }
 }
 
-fn size(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
+fn size(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let text = args::text(&given, 0)?;
+    vm.read(text.len())?;
     let (mut format, mut at) = (Format::new(&text), 0_usize);
     while let Some((part, before)) = format.next(at)? {
         at += before;

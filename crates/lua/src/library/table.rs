@@ -20,12 +20,14 @@ fn at(place: i64) -> Value {
 }
 
 fn concat(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let table = args::table(&given, 0)?;
-    let between =
-        if args::is_none(&given, 1) { Default::default() } else { args::text(&given, 1)? };
-    let from = args::integer_or(&given, 2, 1)?;
-    let to = args::integer_or(&given, 3, table.len() as i64)?;
-    let mut out = Vec::new();
+    one(vm.build(|vm, out| join(vm, &given, out))?)
+}
+
+fn join(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
+    let table = args::table(given, 0)?;
+    let between = if args::is_none(given, 1) { Default::default() } else { args::text(given, 1)? };
+    let from = args::integer_or(given, 2, 1)?;
+    let to = args::integer_or(given, 3, table.len() as i64)?;
     for place in from..=to {
         vm.spend(1)?;
         let part = table.get(&at(place));
@@ -40,7 +42,7 @@ fn concat(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
             out.extend_from_slice(&between);
         }
     }
-    one(vm.string(out)?)
+    Ok(())
 }
 
 fn for_each(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {

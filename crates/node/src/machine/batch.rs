@@ -124,7 +124,7 @@ fn denials(caller: &Caller<'_>) -> Reply {
 }
 
 impl Keys {
-    /// Executes items until their replies are long; those that add are refused if memory is `full`.
+    /// Executes items until their replies are long or much is added; those that add are refused if memory is `full`.
     pub(super) fn batch(
         &mut self,
         cx: Context,
@@ -137,7 +137,7 @@ impl Keys {
         }
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
-            if replies.full() {
+            if replies.full() || self.db.has_grown_enough() {
                 break;
             }
             if full && item.may_add() {
@@ -169,7 +169,8 @@ impl Keys {
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
             let begun = replies.list.len() > at + 1;
-            if replies.full() || begun && caller.budget.is_some_and(Stage::is_enough) {
+            let enough = self.db.has_grown_enough() || caller.budget.is_some_and(Stage::is_enough);
+            if replies.full() || begun && enough {
                 break;
             }
             let reply = match full && item.may_add() {

@@ -16,7 +16,7 @@ fn proposal(prng: &mut Prng) -> Proposal {
     };
     let body = Body { session: prng.chance(1, 2).then_some(session), epoch: 4, operation };
     let (stamp, seed) = (WallClock(prng.next_u64() >> prng.below(64)), prng.next_u64());
-    Proposal { stamp, seed, limit: 1 << prng.below(34), body }
+    Proposal { stamp, seed, limit: 1 << prng.below(34), strict: false, body }
 }
 
 #[test]
@@ -108,4 +108,14 @@ fn a_snapshot_of_release_0_1_is_taken_as_it_is() {
     let sealed = chunks(2);
     assert_eq!(opened([plain[0], &sealed[1][..]]), Err(Broken::Mixed));
     assert_eq!(opened([&sealed[0][..], plain[1]]), Err(Broken::Mixed));
+}
+
+#[test]
+fn a_strict_command_is_no_longer() {
+    let old = proposal(&mut Prng::new(1));
+    let new = Proposal { strict: true, limit: 3, ..old.clone() };
+    assert_eq!(new.limits(), 0x4000_0000_0000_0003, "logs have it so");
+    let sealed = command(7, &new, &mut Vec::new());
+    assert_eq!(sealed.len(), command(7, &old, &mut Vec::new()).len());
+    assert_eq!(Proposal { seed: new.seed, ..open(7, &sealed, NONE).unwrap() }, new);
 }

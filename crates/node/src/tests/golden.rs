@@ -417,7 +417,7 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
     let keyspace = || Machine::keyspace(data::Db::default(), Planted::NONE);
     let after = |mut machine: Machine, operation: Operation| {
         let body = Body { epoch: 1, ..body(operation) };
-        machine.apply(1, &Proposal { stamp: WallClock(1), seed: 2, limit: 3, body });
+        machine.apply(1, &Proposal { stamp: WallClock(1), seed: 2, limit: 3, strict: false, body });
         machine.freeze()
     };
     let fence = Operation::Fence { name: "account".into(), epoch: 5 };
@@ -456,7 +456,13 @@ fn damaged() -> Operation {
 fn golden() {
     let mut now = String::new();
     for (name, operation) in operations() {
-        let proposal = Proposal { stamp: WallClock(1), seed: 2, limit: 3, body: body(operation) };
+        let proposal = Proposal {
+            stamp: WallClock(1),
+            seed: 2,
+            limit: 3,
+            strict: false,
+            body: body(operation),
+        };
         now += &line("proposal", name, &proposal);
     }
     for (name, content) in contents() {
@@ -484,7 +490,7 @@ fn golden() {
 /// A sealed command and chunk, keys as a backup of either table has them, and a piece of its log.
 fn sealed_and_exported() -> Vec<Vec<u8>> {
     let body = body(Operation::Batch(vec![Item::Command(args("SET k v PX 5"))]));
-    let proposal = Proposal { stamp: WallClock(1), seed: 2, limit: 3, body };
+    let proposal = Proposal { stamp: WallClock(1), seed: 2, limit: 3, strict: false, body };
     let sealed = crate::seal::command(1, &proposal, &mut Vec::new()).to_vec();
     let chunk = crate::seal::Chunks::new(1, 1, Planted::NONE).seal(b"content", true).to_vec();
     let mut machine = Machine::keyspace(data::Db::default(), Planted::NONE);
@@ -506,7 +512,10 @@ fn restored_from(bytes: &[u8]) {
         let load = Load::Chunk { backup: 5, seq: 0, time, fences, bytes };
         for (index, load) in [(1, load), (2, Load::Whole { backup: 5, chunks: 1 })] {
             let body = Body { session: None, epoch: 1, operation: Operation::Load(load) };
-            machine.apply(index, &Proposal { stamp: WallClock(1), seed: 2, limit: 3, body });
+            machine.apply(
+                index,
+                &Proposal { stamp: WallClock(1), seed: 2, limit: 3, strict: false, body },
+            );
         }
         machine.check();
     }
@@ -521,7 +530,13 @@ fn damaged_bytes_never_panic() {
     let mut prng = stdx::Prng::new(7);
     let mut samples: Vec<Vec<u8>> = Vec::new();
     for (_, operation) in operations() {
-        let proposal = Proposal { stamp: WallClock(1), seed: 2, limit: 3, body: body(operation) };
+        let proposal = Proposal {
+            stamp: WallClock(1),
+            seed: 2,
+            limit: 3,
+            strict: false,
+            body: body(operation),
+        };
         samples.push(wire::encode(&proposal));
     }
     samples.extend(records().iter().map(|(_, record)| wire::encode(record)));

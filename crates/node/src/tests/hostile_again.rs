@@ -175,3 +175,23 @@ fn replicas_agree_although_their_limits_differ() {
     let digest = |n: usize| trio.nodes[n].0.core().groups[&1].machine.digest();
     assert_eq!([digest(1), digest(2)], [digest(0), digest(0)]);
 }
+
+#[test]
+fn entries_are_strict_once_all_nodes_are() {
+    for (oldest, strict) in [(crate::level::STRICT - 1, false), (crate::LEVEL, true)] {
+        let level = |n| if n == 3 { oldest } else { crate::LEVEL };
+        let mut trio = Trio::with(4 << 20, |n| Config { level: level(n), ..small(1 << 30)(n) });
+        for _ in 0..1_000 {
+            trio.turn();
+        }
+        for eval in ["EVAL", "EVAL_RO"] {
+            let said = trio.run(0, 1, &[&format!("{eval} redis.call('get',('x'):rep(2e6)) 0")]);
+            assert_eq!(said.contains("max-value"), strict, "{said}");
+        }
+        // The rest of a pipeline that has added much is sent again.
+        trio.run(0, 1, &["SETRANGE k 1000000 x"]);
+        let copies: Vec<String> = (0..50).map(|to| format!("COPY k {to}")).collect();
+        let said = trio.run(0, 1, &copies.iter().map(String::as_str).collect::<Vec<_>>());
+        assert_eq!(said.matches(":1").count(), 50, "{said}");
+    }
+}

@@ -319,7 +319,10 @@ fn after_a_late_piece(planted: Planted) -> String {
     let all = [close, piece(), Operation::Settle { epoch: 5 }, set("new"), piece()];
     for (index, operation) in (1..).zip(all) {
         let body = Body { session: None, epoch: 9, operation };
-        machine.apply(index, &Proposal { stamp: WallClock(index), seed: 1, limit: 1000, body });
+        machine.apply(
+            index,
+            &Proposal { stamp: WallClock(index), seed: 1, limit: 1000, strict: true, body },
+        );
     }
     let args = ["GET", "k"].into_iter().map(str::as_bytes).collect();
     let db = &machine.keys().expect("a keyspace").db;

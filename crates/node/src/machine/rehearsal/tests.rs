@@ -31,7 +31,13 @@ fn round(leader: &mut Machine, bodies: &mut VecDeque<Body>, at: u64) -> Vec<(Pro
     let (before, mut asked) = (leader.digest(), Vec::new());
     let payloads = leader.rehearse(1, bodies, &mut |body| {
         let seed = Prng::new(at + asked.len() as u64).next_u64();
-        asked.push(Proposal { stamp: WallClock(at * 10_000), seed, limit: 8 << 20, body });
+        asked.push(Proposal {
+            stamp: WallClock(at * 10_000),
+            seed,
+            limit: 8 << 20,
+            strict: true,
+            body,
+        });
         asked[asked.len() - 1].clone()
     });
     assert_eq!(leader.digest(), before, "a rehearsal has left a trace");
@@ -132,5 +138,26 @@ fn the_deepest_reply_can_be_read_from_the_log() {
         let asked = body(1, batch(vec![Item::Exec { watches: Vec::new(), commands }]));
         let round = round(&mut machine(), &mut [asked].into(), 1);
         assert!(!round[0].1.body.operation.has_scripts());
+    }
+}
+
+/// Copies of a string share their memory, so this takes little.
+#[test]
+fn an_entry_adds_only_so_much() {
+    let words = |line: &str| line.split(' ').collect::<Args>();
+    let copies: Vec<Args> = (0..50).map(|to| words(&format!("COPY k {to}"))).collect();
+    let script = "for i=1,50 do redis.pcall('copy','k',i) end";
+    for (items, keys) in [
+        (copies.iter().cloned().map(Item::Command).collect(), 5),
+        (vec![Item::Exec { watches: Vec::new(), commands: copies }], 35),
+        (vec![Item::Command(eval(script)), Item::Command(words("DEL k"))], 35),
+    ] {
+        let items = [vec![Item::Command(words("SETRANGE k 8000000 x"))], items].concat();
+        let (mut leader, mut twin, mut old) = (machine(), machine(), machine());
+        let (asked, logged) = round(&mut leader, &mut [body(1, batch(items))].into(), 1).remove(0);
+        assert_eq!(leader.apply(1, &logged), twin.apply(1, &asked));
+        assert_eq!((leader.sum(), leader.keys().unwrap().db.len()), (twin.sum(), keys));
+        old.apply(1, &Proposal { strict: false, ..asked });
+        assert!(old.keys().unwrap().db.len() >= 50);
     }
 }

@@ -1,0 +1,67 @@
+//! What one entry of the log may add. A few bytes of SETRANGE or COPY make megabytes, on every replica and at every
+//! replay; and whether memory is full is decided only between entries.
+
+use super::Db;
+use crate::spec::Spec;
+use crate::value::Value;
+use wire::resp::Reply;
+
+/// So many bytes an entry adds beside the longest value, before commands that add are refused.
+const MOST: usize = 256 << 20;
+/// After so many it begins no other command of a pipeline, which thus is never refused.
+const ENOUGH: usize = 32 << 20;
+/// What a key takes beside its name and its value.
+const EACH: usize = 128;
+
+/// Of the entry that is being applied: no part of the state.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Growth {
+    strict: bool,
+    /// What it has added, less what it has removed.
+    bytes: i64,
+}
+
+impl Growth {
+    pub(super) fn add(&mut self, key: &[u8], value: &Value) {
+        self.resize(0, EACH + key.len() + value.logical_len());
+    }
+
+    pub(super) fn take(&mut self, key: &[u8], value: &Value) {
+        self.resize(EACH + key.len() + value.logical_len(), 0);
+    }
+
+    pub(super) fn resize(&mut self, before: usize, after: usize) {
+        self.bytes += after as i64 - before as i64;
+    }
+
+    fn exceeds(&self, most: usize) -> bool {
+        self.strict && self.bytes > most as i64
+    }
+}
+
+impl Db {
+    /// An entry or a read begins. If it is `strict`, what it adds is bounded, and its scripts pay for all they do.
+    pub fn begin(&mut self, strict: bool) {
+        self.growth = Growth { strict, bytes: 0 };
+    }
+
+    pub(crate) fn is_strict(&self) -> bool {
+        self.growth.strict
+    }
+
+    /// Whether the rest of a pipeline is left to another entry.
+    pub fn has_grown_enough(&self) -> bool {
+        self.growth.exceeds(ENOUGH)
+    }
+
+    /// Refuses a command that may add, once the entry has added too much. Those that wait only move an element, and
+    /// may be another client's.
+    pub(crate) fn refusal(&self, spec: &Spec) -> Option<Reply> {
+        let most = self.max_value.saturating_add(MOST);
+        (self.growth.exceeds(most) && spec.has("denyoom") && !spec.has("blocking")).then(|| {
+            Reply::err(format!(
+                "OOM more than {most} bytes were added at once; what was written before stays"
+            ))
+        })
+    }
+}
