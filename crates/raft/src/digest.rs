@@ -8,7 +8,7 @@ use protocol::{Digest, NodeId, NodeSet, Renaming};
 impl Raft {
     pub(crate) fn write_digest(&self, names: &Renaming, into: &mut Digest) {
         (self.term, self.vote.map(|id| names.of(id)), self.commit).hash(into);
-        self.heard.is_some().hash(into);
+        (self.heard.is_some(), self.is_needed).hash(into);
         (self.log.base(), self.log.mark().index).hash(into);
         for entry in self.log.entries() {
             into.write(&wire::encode(entry));
@@ -53,7 +53,7 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
         (name, progress.matched, progress.round, progress.told, progress.absent).hash(into);
         (progress.priority, progress.catch_up.goal, progress.catch_up.quick).hash(into);
         (progress.fetched, progress.awaits_answer().then_some(progress.sent_after)).hash(into);
-        progress.confirmed.0.hash(into);
+        (progress.confirmed.0, progress.is_presumed).hash(into);
         progress.loaded.as_ref().map(|it| (it.0, it.1.len())).hash(into);
         match &progress.flow {
             Flow::Probe { next, asked } => {

@@ -140,6 +140,7 @@ impl Raft {
         }
         if last < self.log.last() {
             self.stand_in_for(now, from);
+            self.is_needed |= self.configuration().learners.contains(self.config.id);
         }
         let granted = term > self.term && last >= self.log.last();
         let term = if granted { term } else { self.term };
@@ -274,6 +275,7 @@ impl Raft {
 
     fn become_leader(&mut self, now: Instant, out: &mut Effects<Raft>) {
         assert_eq!(self.vote, Some(self.config.id), "elected without its own vote");
+        self.is_needed = false;
         let last = self.log.last().index;
         let progress = |id| (id, Progress::new(last, now).into());
         self.role = Role::Leader(Leader {

@@ -20,6 +20,7 @@ impl Raft {
             }
         }
         self.heard = Some(now);
+        self.is_needed = false;
         self.arm_election(now);
         Ok(())
     }

@@ -109,8 +109,12 @@ impl Raft {
     /// Whether this replica votes in a configuration that may still be needed: the last committed one or a later
     /// one. A server that its own log removes goes on standing until that is committed, for it may be the only one
     /// whose log can win (section 4.2.2, figure 4.6).
+    ///
+    /// So may a learner that is asked for its vote, by an entry that it lacks, and has the better log: those who need
+    /// its vote do not get it, and may refuse all others. Neither counts itself, and both hand over once elected.
     pub fn may_stand(&self) -> bool {
-        self.log.configurations_from(self.commit).any(|some| some.votes(self.config.id))
+        self.is_needed
+            || self.log.configurations_from(self.commit).any(|some| some.votes(self.config.id))
     }
 
     pub(crate) fn on_change(
@@ -166,18 +170,19 @@ impl Raft {
         if in_force.voters == *voters && in_force.learners == *learners {
             return Err(Refusal::Unchanged);
         }
+        // A leader that is new, or has just woken, gives all the benefit of the doubt. But this cannot be taken back.
+        let is_there = |it: &Progress| it.matched > 0 && !it.is_presumed;
+        let answered = |id: &NodeId| leader.followers.get(id).is_none_or(|it| is_there(it));
         // A witness that lags might need a snapshot just when it cannot be given one (`witness`, rule 2).
         let is_tried =
             |id| !in_force.voters.contains(id) || self.is_witness(id) && in_force.voters != *voters;
-        let slow = |id: &NodeId| is_tried(*id) && !self.is_caught_up(now, *id);
+        let slow = |id: &NodeId| is_tried(*id) && !(self.is_caught_up(now, *id) && answered(id));
         if let Some(id) = voters.iter().find(slow) {
             return Err(Refusal::NotCaughtUp(id));
         }
         if !self.would_store(leader, voters) {
             return Err(Refusal::NotStored);
         }
-        // A new leader gives all the benefit of the doubt, but this cannot be taken back: they must have answered it.
-        let answered = |id: &NodeId| leader.followers.get(id).is_none_or(|it| it.matched > 0);
         let heard: NodeSet = self.heard_lately(now).iter().filter(answered).collect();
         let served = voters.overlap(&heard) >= quorum::majority(voters.len());
         let silent = voters.iter().find(|id| !served && !heard.contains(*id));
@@ -248,6 +253,7 @@ impl Progress {
             told: 0,
             priority: 0,
             absent: false,
+            is_presumed: false,
             catch_up: CatchUp { goal: last, since: now, quick: false },
             fetched: None,
             loaded: None,

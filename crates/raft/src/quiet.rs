@@ -184,11 +184,15 @@ impl Raft {
     /// A leader has a deadline again. What it has not heard of its followers while it did not ask says nothing about
     /// them.
     fn stir(&mut self, now: Instant) {
+        let patience = self.config.election.1;
         self.rest.quiet = false;
         self.deadline = now + self.config.heartbeat;
         if let Ok(leader) = self.leader_mut() {
             let present = leader.followers.values_mut().filter(|progress| !progress.absent);
-            present.for_each(|progress| progress.heard = now);
+            for progress in present {
+                progress.is_presumed |= now.since(progress.heard) >= patience;
+                progress.heard = now;
+            }
             leader.disk = Disk::new(leader.own, now); // Nothing was owed until now.
         }
     }

@@ -25,7 +25,7 @@ impl Raft {
         now: Instant,
     ) -> Result<&mut Progress, Ignored> {
         let progress = self.leader_mut()?.followers.get_mut(&peer).ok_or(Ignored::NotAMember)?;
-        (progress.heard, progress.absent) = (now, false);
+        (progress.heard, progress.absent, progress.is_presumed) = (now, false, false);
         Ok(progress)
     }
 

@@ -33,6 +33,8 @@ pub struct Raft {
     pub(crate) role: Role,
     /// How often it has stood in vain since it last knew a leader.
     pub(crate) lapses: u32,
+    /// As a learner it has refused a pre-vote for its log since it last knew a leader ([`Raft::may_stand`]).
+    pub(crate) is_needed: bool,
     /// What was staged of a snapshot before this replica was started again or missed its leader: up to which index,
     /// and how many chunks. And since when.
     pub(crate) staged: Option<((u64, u64), Instant)>,
@@ -155,6 +157,8 @@ pub(crate) struct Progress {
     pub(crate) priority: u8,
     /// The host has named it as silent and it has not answered since: the group rests without it (`quiet`).
     pub(crate) absent: bool,
+    /// `heard` is when the leader woke from a long rest: it has not answered since.
+    pub(crate) is_presumed: bool,
     pub(crate) catch_up: CatchUp,
     /// The entry from which on the spool was asked for it, and has not answered.
     pub(crate) fetched: Option<u64>,
@@ -224,6 +228,7 @@ impl Raft {
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
             lapses: 0,
+            is_needed: false,
             term_began: now,
             pinned: u64::MAX,
             old: crate::log::Old::NONE,

@@ -663,9 +663,28 @@ impl Trial {
     /// Whether the group's members, as they are decided, have applied up to `goal`; witnesses wait for the lost.
     fn members_have(&self, goal: u64, lost: Option<NodeId>) -> bool {
         let members = self.members_at(self.chain.len() as u64);
-        let excused = |id: NodeId| lost.is_some_and(|lost| id == lost || is_witness(id));
+        let excused =
+            |id: NodeId| lost.is_some_and(|lost| id == lost || self.witnesses && is_witness(id));
         let have = |id: NodeId| self.applied[&id] >= goal || excused(id);
         !members.is_joint() && members.members().iter().all(have)
+    }
+
+    /// In every other world: who has the best log, of those without whom all voters that may yet count have a majority.
+    fn dispensable(&self) -> Option<NodeId> {
+        let decided = self.chain.len() as u64;
+        let cores = || self.nodes.iter().filter_map(|id| self.world.core(*id));
+        let open = cores().flat_map(|core| core.log.entries()).filter(|it| it.index > decided);
+        let mut all = Vec::from([self.members_at(decided).clone()]);
+        all.extend(open.filter_map(|entry| match &entry.kind {
+            Kind::Config(members) => Some(Configuration::clone(members)),
+            _ => None,
+        }));
+        let is_spare = |core: &&Raft| {
+            let others = self.nodes.iter().copied().filter(|id| *id != core.config.id).collect();
+            all.iter().all(|members| members.reached(&others))
+        };
+        let best = cores().filter(is_spare).max_by_key(|core| core.log.last());
+        best.filter(|_| self.faults && decided.is_multiple_of(2)).map(|core| core.config.id)
     }
 
     /// With witnesses the full replica that holds most is lost for good: the others must do without it.
@@ -675,6 +694,7 @@ impl Trial {
         for node in self.nodes.clone() {
             self.restart(node);
         }
+        let lost = lost.or(self.dispensable());
         if let Some(lost) = lost {
             self.world.crash(lost);
         }
