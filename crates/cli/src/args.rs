@@ -254,7 +254,7 @@ pub(crate) struct Nodes {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeVerb {
-    /// Run the first node of a new cluster here, which all others join; the same line starts it again later
+    /// Run the first node of a new cluster here, which all others join; `atoll serve` starts it again later
     Bootstrap {
         #[command(flatten)]
         serve: Serve,

@@ -384,7 +384,7 @@ fn size<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
             "MiB" => number.checked_mul(1 << 20)?,
             _ => return None,
         };
-        (1 << 10..=512 << 20).contains(&bytes).then_some(bytes)
+        (1 << 10..=server::LARGEST_VALUE as u64).contains(&bytes).then_some(bytes)
     })
     .map(Some)
 }

@@ -40,7 +40,7 @@ pub(crate) struct Salvage {
 
 pub(crate) fn run(args: &Salvage) -> Result<(), Failure> {
     // That of a node which was bootstrapped, or told where to join, names no others.
-    let file = serve::configuration(&args.config, Begin::Configured)
+    let (file, _) = serve::configuration(&args.config, Begin::Configured)
         .or_else(|why| serve::configuration(&args.config, Begin::Bootstrap).map_err(|_| why))?;
     let options = serve::options(file);
     let paths = if args.from.is_empty() { std::slice::from_ref(&options.dir) } else { &args.from };
@@ -84,7 +84,8 @@ impl Folder<'_> {
             FolderError::Locked(..) => named(&"a node runs there: stop it first"),
             FolderError::Io(..) => why.to_string(),
         })?;
-        let (log, recovery) = Log::open(disk, LogConfig::default()).map_err(|why| named(&why))?;
+        let config = LogConfig { may_be_short: true, ..LogConfig::default() };
+        let (log, recovery) = Log::open(disk, config).map_err(|why| named(&why))?;
         if recovery.next.0 == 0 {
             return Err(named(&"no log there: expected a node's data folder, with files wal-*"));
         }
@@ -100,11 +101,15 @@ impl Folder<'_> {
         read.map_err(|why| format!("{}: {why}", self.path.display()))
     }
 
-    /// A sector that the medium has not given back, and that no damage accounts for.
+    /// What cannot be read, and no damage accounts for: the newest segment, or a sector.
     fn blind_spot(&self) -> Option<String> {
+        if let Some(file) = &self.recovery.missed {
+            return Some(format!("{} is lost, the end of its log", self.path.join(file).display()));
+        }
         let (file, at) = self.log.disk().unreadable().find(|(file, at)| {
             let mut damage = self.recovery.damage.iter().filter(|it| it.file == *file);
-            !damage.any(|it| (it.offset..it.offset + it.len).contains(at))
+            storage::log::is_segment(file)
+                && !damage.any(|it| (it.offset..it.offset + it.len).contains(at))
         })?;
         let file = self.path.join(file);
         Some(format!(

@@ -5,7 +5,7 @@ use crate::config::{self, Begin, Config};
 use crate::logging::{self, Format, Level};
 use crate::seed::Seed;
 use crate::{Failure, client, memory, nodes};
-use server::{Addresses, Listeners, NodeOptions, Secured, TlsFiles};
+use server::{Addresses, Founds, Listeners, NodeOptions, Secured, TlsFiles};
 
 /// Segments of the log that are kept ready: with the one in use, what is written between two snapshots, and a
 /// snapshot of half as much.
@@ -13,13 +13,10 @@ const SEGMENTS_AHEAD: usize = 6;
 
 pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let file = &args.config;
-    let config = configuration(file, begin)?;
+    let (config, founds) = configuration(file, begin)?;
     let level = config.log_level.unwrap_or(Level::Info);
     logging::start(args.log, level, config.log_format.unwrap_or(Format::Text));
-    if let Some(advice) = config.seed.is_none().then(|| nodes::advice(config.join.len())).flatten()
-    {
-        tracing::warn!("{advice}");
-    }
+    advise(&config);
     if config.etcd.is_some() && config.requirepass.is_some() {
         let instead = "let clients show certificates instead (docs/etcd.md)";
         return Err(format!(
@@ -37,7 +34,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let listeners = Listeners::bind(&addresses, config.requirepass.is_some() || certified)
         .map_err(|e| e.to_string())?;
     if let Some(tls) = config.tls.as_ref().filter(|tls| tls.clients == Secured::Required) {
-        let TlsFiles { certificate, key, authority } = &tls.files;
+        let TlsFiles { certificate, key, authority, .. } = &tls.files;
         client::speak_tls(authority, Some((certificate, key)))?; // With the seed, which has the same authority.
     }
     // No more than usual, however long a log the configuration allows: it may never be needed.
@@ -46,7 +43,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     if args.replace.is_some() && seed.is_none() {
         return Err("--replace is for a node that joins: its configuration has a `seed`".into());
     }
-    let options = options(config);
+    let options = NodeOptions { founds, ..options(config) };
     let handle = match seed {
         Some(seed) => server::join(options, listeners, Box::new(|disk| seed.invite(disk))),
         None => server::start(options, listeners),
@@ -69,11 +66,39 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What a node's file says.
-pub(crate) fn configuration(file: &std::path::Path, begin: Begin<'_>) -> Result<Config, Failure> {
+fn advise(config: &Config) {
+    if let Some(advice) = config.seed.is_none().then(|| nodes::advice(config.join.len())).flatten()
+    {
+        tracing::warn!("{advice}");
+    }
+    match config.tls.as_ref().map(|tls| (tls.certified, tls.files.client_authority.is_some())) {
+        Some((true, false)) => tracing::warn!(
+            "a client's certificate passes for a node's at the peer port: give clients a `client-authority`"
+        ),
+        Some((false, true)) => {
+            tracing::warn!("`client-authority` does nothing without `clients = \"certified\"`");
+        }
+        _ => {}
+    }
+}
+
+/// What a node's file says, and what becomes of an empty folder.
+pub(crate) fn configuration(
+    file: &std::path::Path,
+    begin: Begin<'_>,
+) -> Result<(Config, Founds), Failure> {
     let text = std::fs::read_to_string(file)
         .map_err(|e| format!("cannot read the configuration {}: {e}", file.display()))?;
-    Config::parse(&file.display().to_string(), &text, begin).map_err(|e| e.to_string())
+    let parse = |begin| Config::parse(&file.display().to_string(), &text, begin);
+    let why = match parse(begin) {
+        Ok(config) if config.join.len() == 1 => return Ok((config, Founds::UnlessMissed)),
+        Ok(config) => return Ok((config, Founds::AtOnce)),
+        Err(why) => why.to_string(),
+    };
+    // That of a node which was bootstrapped names no others.
+    let first =
+        parse(Begin::Bootstrap).ok().filter(|it| begin == Begin::Configured && it.dir.exists());
+    first.map(|config| (config, Founds::Never)).ok_or(why)
 }
 
 pub(crate) fn options(file: Config) -> NodeOptions {

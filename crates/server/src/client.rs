@@ -52,7 +52,7 @@ pub(crate) fn tune(stream: &TcpStream) -> io::Result<()> {
 
 /// Serves a Redis client that has connected, if there is room.
 pub(crate) fn greet<P: Served>(stream: TcpStream, address: String, shard: &Rc<Shard<P>>) {
-    if !shard.admits() {
+    if !shard.admits() || !crate::descriptors::can_spare(&stream) {
         // A fresh socket takes these few bytes or is gone already.
         let _ = stream.try_write(b"-ERR max number of clients reached\r\n");
         return;

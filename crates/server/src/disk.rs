@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use storage::{Disk, DiskError};
 use trash::{BACKLOG, Trash};
@@ -27,6 +27,8 @@ const PAGE: usize = 4096;
 #[derive(Debug)]
 pub struct FileDisk {
     folder: PathBuf,
+    /// The folder itself, whatever has its name now.
+    own: File,
     files: BTreeMap<String, File>,
     /// If whole sectors are written past the page cache: the handles for it, `None` where the file system has no such
     /// way.
@@ -88,6 +90,7 @@ impl FileDisk {
         File::open(parent).and_then(|p| p.sync_all()).map_err(io("sync the parent of"))?;
         let folder = folder.to_path_buf();
         Ok(FileDisk {
+            own: File::open(&folder).map_err(io("open"))?,
             folder,
             files: BTreeMap::new(),
             direct: None,
@@ -112,7 +115,10 @@ impl FileDisk {
             && bytes.as_ptr().align_offset(PAGE) == 0;
         let Some(handles) = self.direct.as_mut().filter(|_| whole) else { return Ok(false) };
         if !handles.contains_key(file) {
-            handles.insert(file.to_owned(), open_direct(&self.folder.join(file))?);
+            let path = within(&self.own, &self.folder)?.join(file);
+            // Or one file would be written, and another synced.
+            let is_same = self.files.get(file).is_none_or(|open| is_at(open, &path));
+            handles.insert(file.to_owned(), if is_same { open_direct(&path)? } else { None });
         }
         let Some(handle) = &handles[file] else { return Ok(false) };
         match handle.write_all_at(bytes, offset) {
@@ -140,7 +146,7 @@ impl FileDisk {
                 .write(true)
                 .create(create)
                 .truncate(false)
-                .open(self.folder.join(file))?;
+                .open(within(&self.own, &self.folder)?.join(file))?;
             self.files.insert(file.to_owned(), opened);
         }
         Ok(&self.files[file])
@@ -158,19 +164,43 @@ fn refused(folder: &Path, why: TryLockError) -> FolderError {
     }
 }
 
-fn files_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
+/// A link that leads nowhere is passed over, unless it is `needed`.
+fn files_in(folder: &Path, needed: impl Fn(&str) -> bool) -> io::Result<Vec<(String, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
-        let data = entry.metadata()?;
         // Names that are not UTF-8 and folders are not ours.
         let Ok(name) = entry.file_name().into_string() else { continue };
+        // Through a link, as it would be opened: else it would be taken for new, and written with zeros.
+        let data = match std::fs::metadata(entry.path()) {
+            Ok(data) => data,
+            Err(_) if !needed(&name) => continue,
+            Err(e) => return Err(io::Error::other(format!("{}: {e}", entry.path().display()))),
+        };
         if data.is_file() && name != LOCK {
             found.push((name, data.len()));
         }
     }
     found.sort();
     Ok(found)
+}
+
+/// Whether an open file is still found by this name.
+fn is_at(open: &File, path: &Path) -> bool {
+    let [open, named] = [open.metadata(), std::fs::metadata(path)];
+    matches!((open, named), (Ok(a), Ok(b)) if (a.dev(), a.ino()) == (b.dev(), b.ino()))
+}
+
+/// The name of a folder, unless it is another's by now: its files are not to be touched.
+fn within<'a>(own: &File, name: &'a Path) -> io::Result<&'a Path> {
+    is_at(own, name)
+        .then_some(name)
+        .ok_or_else(|| io::Error::other("the folder was moved or replaced"))
+}
+
+/// What is not found is as nothing.
+fn unless_gone<T: Default>(done: io::Result<T>) -> io::Result<T> {
+    done.or_else(|e| if e.kind() == io::ErrorKind::NotFound { Ok(T::default()) } else { Err(e) })
 }
 
 /// A handle that writes past the page cache; `None` where the file system has none.
@@ -186,7 +216,13 @@ fn open_direct(path: &Path) -> io::Result<Option<File>> {
 
 impl Disk for FileDisk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
-        files_in(&self.folder).map_err(self.failed("list", ""))
+        let needed = |name: &str| storage::log::is_segment(name) && !self.files.contains_key(name);
+        let mut all =
+            unless_gone(files_in(&self.folder, needed)).map_err(self.failed("list", ""))?;
+        all.retain(|(name, _)| {
+            self.files.get(name).is_none_or(|it| is_at(it, &self.folder.join(name)))
+        });
+        Ok(all)
     }
 
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {
@@ -217,8 +253,7 @@ impl Disk for FileDisk {
     }
 
     fn sync_folder(&mut self) -> Result<(), DiskError> {
-        let done = File::open(&self.folder).and_then(|folder| folder.sync_all());
-        done.map_err(self.failed("sync", ""))
+        self.own.sync_all().map_err(self.failed("sync", ""))
     }
 
     /// The name goes at once, the blocks [afterwards](trash). Not so of a file that was never opened, as the tables of
@@ -226,7 +261,10 @@ impl Disk for FileDisk {
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
         let direct = self.direct.as_mut().and_then(|handles| handles.remove(file)).flatten();
         let last = self.files.remove(file).or(direct);
-        std::fs::remove_file(self.folder.join(file)).map_err(self.failed("remove", file))?;
+        let path = self.folder.join(file);
+        if last.as_ref().is_none_or(|open| is_at(open, &path)) {
+            unless_gone(std::fs::remove_file(path)).map_err(self.failed("remove", file))?;
+        }
         if let Some(last) = last {
             self.trash.put(&self.folder, last);
         }

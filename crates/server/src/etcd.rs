@@ -26,6 +26,8 @@ use wire::resp::{Args, Reply};
 const MAX_CALLS: u32 = 128;
 /// As in etcd, a request that is a little too long is read, and refused in words that clients know.
 const MAX_MESSAGE: usize = MAX_REQUEST + (512 << 10);
+/// A request arrives within this time of its first byte.
+const UPLOAD: Duration = Duration::from_secs(30);
 
 type Call = hyper::Request<Incoming>;
 type Answer = hyper::Response<tonic::body::Body>;
@@ -42,7 +44,7 @@ impl<F: Future + 'static> hyper::rt::Executor<F> for Local {
 
 /// Serves who has connected, if there is room.
 pub(crate) fn greet<P: Served>(stream: TcpStream, address: String, shard: &Rc<Shard<P>>) {
-    if !shard.admits() {
+    if !shard.admits() || !crate::descriptors::can_spare(&stream) {
         return;
     }
     let (caller, shard) = (Caller::new(Rc::clone(shard), address.clone()), Rc::clone(shard));
@@ -109,6 +111,19 @@ where
     Q: Message + Default + 'static,
     A: Message + 'static,
 {
+    // Whole, before it is decoded: that takes many times its bytes, which would be held while the client dawdles.
+    let (head, body) = call.into_parts();
+    let body = axum::body::to_bytes(axum::body::Body::new(body), MAX_MESSAGE);
+    let call = match tokio::time::timeout(UPLOAD, body).await {
+        Ok(Ok(body)) => hyper::Request::from_parts(head, axum::body::Body::from(body)),
+        Ok(Err(why)) => {
+            return Status::resource_exhausted(format!(
+                "expected at most {MAX_MESSAGE} bytes: {why}"
+            ))
+            .into_http();
+        }
+        Err(_) => return Status::unavailable("the request did not arrive in time").into_http(),
+    };
     let method = &method;
     let service = tower::service_fn(|request: tonic::Request<Q>| async move {
         method(request.into_inner()).await.map(tonic::Response::new)

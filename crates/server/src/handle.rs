@@ -9,7 +9,6 @@ use crate::journal::{Journal, LogThread};
 use crate::links::Links;
 use crate::metrics::LogMetrics;
 use crate::options::{Addresses, NodeOptions, StartError};
-use crate::peer::Inbound;
 use crate::shard::{Parts, Served, Shard, Turns};
 use crate::tables::{self, TableThread};
 use crate::tls::Tls;
@@ -187,7 +186,11 @@ pub type Invite = Box<dyn FnOnce(u64) -> Result<Invitation, String> + Send>;
 
 /// Starts a node on `listeners`. Returns once its folder is locked; recovery goes on in the node's thread.
 pub fn start(options: NodeOptions, listeners: Listeners) -> Result<NodeHandle, StartError> {
-    start_with(options, listeners, |options, disk, _, rng| open(options, disk, rng, None))
+    let peers =
+        listeners.peer.try_clone().map_err(|e| StartError::Machine("listen for peers", e))?;
+    start_with(options, listeners, |options, disk, _, rng| {
+        open(options, disk, rng, |_| crate::founding::admit(options, peers).map(|()| None))
+    })
 }
 
 /// The same of a node that has joined a cluster that runs, or does so now if its folder is empty.
@@ -196,21 +199,23 @@ pub fn join(
     listeners: Listeners,
     invite: Invite,
 ) -> Result<NodeHandle, StartError> {
-    start_with(options, listeners, |options, disk, _, rng| open(options, disk, rng, Some(invite)))
+    let begin = |disk| invite(disk).map(Some).map_err(StartError::NotInvited);
+    start_with(options, listeners, |options, disk, _, rng| open(options, disk, rng, begin))
 }
 
+/// `begin` is asked if the folder is empty, with a number for the new disk.
 fn open(
     options: &NodeOptions,
     disk: FileDisk,
     mut rng: Prng,
-    invite: Option<Invite>,
+    begin: impl FnOnce(u64) -> Result<Option<Invitation>, StartError>,
 ) -> Result<Opened<node::Node, Log<Braked>>, StartError> {
     let failed = |e: &dyn std::fmt::Display| StartError::Log(options.dir.clone(), e.to_string());
     let disk = Braked::new(disk, options.brake.clone());
     let log = Log::open(disk, options.log).map_err(|e| failed(&e))?;
     let mut config = options.config.clone();
-    if let Some(invite) = invite.filter(|_| log.0.next() == log.1.start) {
-        config.invitation = Some(invite(rng.next_u64()).map_err(StartError::NotInvited)?);
+    if log.0.next() == log.1.start {
+        config.invitation = begin(rng.next_u64())?.or(config.invitation);
     }
     let (mut engine, now) = (tables::engine(options)?, clock::within(options.clock_error));
     let fill = &mut |ask| engine.carry_out(ask).map_err(|e| e.to_string());
@@ -218,17 +223,6 @@ fn open(
     let node::Opened { host, log, events } = opened.map_err(|e| failed(&e))?;
     let (node, neighbours) = (host.core().identity().node, host.core().neighbours());
     Ok(Opened { host, log, engine, events, node, neighbours })
-}
-
-/// Raises the limit of open files to what the machine allows: the usual soft limit of 1024 is for programs
-/// that use `select`, and clients beyond it could not be accepted.
-fn raise_file_limit() {
-    use rustix::process::{Resource, getrlimit, setrlimit};
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, limit) {
-        tracing::warn!(%error, "cannot raise the limit of open files");
-    }
 }
 
 /// What opening a folder gives.
@@ -258,7 +252,7 @@ pub(crate) fn start_with<P: Served, J: Journal>(
     + Send
     + 'static,
 ) -> Result<NodeHandle, StartError> {
-    raise_file_limit();
+    crate::descriptors::raise_limit();
     let disk = FileDisk::open(&options.dir).map_err(StartError::Folder)?.direct();
     let tls = options.tls.as_ref().map(Tls::load).transpose().map_err(StartError::Tls)?;
     let no_chance = |e| StartError::Machine("read /dev/urandom", e);
@@ -337,16 +331,13 @@ fn run<P: Served, J: Journal>(
         });
         let sockets = sockets(listeners)
             .map_err(|e| StartError::Machine("hand a socket to the runtime", e))?;
-        let inbound = Inbound::new(config.max_value);
-        tokio::task::spawn_local(peer::accept(sockets.peer, inbound, Rc::clone(&shard)));
+        tokio::task::spawn_local(peer::accept(sockets.peer, Rc::clone(&shard)));
         tokio::task::spawn_local(client::accept(sockets.client, Rc::clone(&shard), client::greet));
         if let Some(listener) = sockets.etcd {
             tokio::task::spawn_local(client::accept(listener, Rc::clone(&shard), etcd::greet));
         }
-        if let Some(rest) = options.scrub {
-            let metrics = metrics.scrub.clone();
-            tokio::task::spawn_local(scrub::run(Rc::clone(&shard), log.scrubber(), rest, metrics));
-        }
+        let (rest, scrubs) = (options.scrub.unwrap_or(Duration::MAX), metrics.scrub.clone());
+        tokio::task::spawn_local(scrub::run(Rc::clone(&shard), log.scrubber(), rest, scrubs));
         if let Some(listener) = sockets.http {
             let certified = options.tls.as_ref().is_some_and(|tls| tls.certified);
             http::serve(listener, (Rc::clone(&shard), certified), metrics);

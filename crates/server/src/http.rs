@@ -62,6 +62,8 @@ pub(crate) fn serve<P: Served>(
         .with_state(ask)
         .merge(keyspaces::routes(Door { ends, certified }))
         .into_make_service_with_connect_info::<SocketAddr>();
+    // Only through a tap does axum know the addresses of another listener than tokio's.
+    let listener = axum::serve::ListenerExt::tap_io(crate::descriptors::Sparing(listener), |_| {});
     tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).await {
             tracing::error!(%error, "the http server ended");

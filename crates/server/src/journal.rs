@@ -15,6 +15,7 @@ use wire::Batch;
 enum Order {
     Write(Job),
     Scrub(oneshot::Sender<(Scrubbed, Duration)>),
+    CallRoll(oneshot::Sender<bool>),
     End,
 }
 
@@ -41,6 +42,8 @@ pub(crate) trait Journal: Send + 'static {
     fn is_short(&self) -> bool;
     /// Reads back a piece of what is durable.
     fn scrub(&mut self) -> Scrubbed;
+    /// Looks for its files; whether [`Journal::scrub`] has a flaw to tell of.
+    fn call_roll(&mut self) -> bool;
 }
 
 /// Without a write for so long nobody is kept waiting by what is prepared for later.
@@ -75,12 +78,22 @@ impl<D: Disk + Send + 'static> Journal for Log<D> {
     fn scrub(&mut self) -> Scrubbed {
         Log::scrub(self, SCRUB_BYTES)
     }
+
+    fn call_roll(&mut self) -> bool {
+        Log::call_roll(self)
+    }
 }
 
 /// The end of the task that scrubs.
 pub(crate) struct Scrubber(mpsc::Sender<Order>);
 
 impl Scrubber {
+    /// As [`Journal::call_roll`].
+    pub(crate) async fn call_roll(&self) -> bool {
+        let (tell, told) = oneshot::channel();
+        self.0.send(Order::CallRoll(tell)).is_ok() && told.await == Ok(true)
+    }
+
     /// What was found, and how long the thread was busy with it; `None` if that has ended.
     pub(crate) async fn next_piece(&self) -> Option<(Scrubbed, Duration)> {
         let (tell, told) = oneshot::channel();
@@ -152,6 +165,10 @@ fn run<J: Journal>(
             Ok(Order::Scrub(tell)) => {
                 let started = Instant::now();
                 let _ = tell.send((log.scrub(), started.elapsed()));
+                continue;
+            }
+            Ok(Order::CallRoll(tell)) => {
+                let _ = tell.send(log.call_roll());
                 continue;
             }
             Err(mpsc::RecvTimeoutError::Timeout) => None,

@@ -10,6 +10,8 @@
 //! | --- | --- |
 //! | `options` | [`NodeOptions`]: what a node is started with; [`StartError`] |
 //! | `handle` | [`Listeners`], [`start`], [`NodeHandle`]: the threads of a node, from outside |
+//! | `founding` | [`Founds`]: whether an empty folder becomes a new cluster |
+//! | `descriptors` | connections leave some to the log |
 //! | `shard` | the loop around [`protocol::Host`]: inputs in, actions out, in order |
 //! | `courtesy` | others have the processor first while nobody waits for the node |
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
@@ -42,9 +44,11 @@ mod client;
 mod clock;
 mod conn;
 mod courtesy;
+mod descriptors;
 mod disk;
 mod etcd;
 mod events;
+mod founding;
 mod greeting;
 mod handle;
 mod http;
@@ -65,6 +69,7 @@ mod tests;
 mod tls;
 
 pub use disk::{FileDisk, FolderError, Untouched};
+pub use founding::Founds;
 pub use handle::{Invite, Listeners, NodeHandle, join, start};
-pub use options::{Addresses, NodeOptions, StartError};
+pub use options::{Addresses, LARGEST_VALUE, NodeOptions, StartError};
 pub use tls::{Secured, TlsError, TlsFiles, TlsOptions, client_config, name_of};

@@ -1,12 +1,13 @@
 //! What a node is started with, and why it may not start.
 
 use crate::disk::FolderError;
+use crate::founding::Founds;
 use crate::tls::{TlsError, TlsOptions};
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use stdx::Duration;
+use stdx::{Duration, NodeId};
 
 /// Where a node listens. Port 0 lets the machine choose.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +29,8 @@ pub struct NodeOptions {
     pub config: node::Config,
     /// Its data folder, created if needed.
     pub dir: PathBuf,
+    /// What it does if that is empty, unless it joins.
+    pub founds: Founds,
     /// Clients beyond this are refused; Redis' `maxclients`.
     pub max_clients: usize,
     /// TLS, if anybody is to speak it.
@@ -44,6 +47,8 @@ pub struct NodeOptions {
     pub brake: Option<PathBuf>,
 }
 
+/// The highest `max-value` there is, in bytes.
+pub const LARGEST_VALUE: usize = 512 << 20;
 /// Redis' default for `maxclients`.
 const MAX_CLIENTS: usize = 10_000;
 /// What an NTP-disciplined machine keeps with ease.
@@ -58,6 +63,7 @@ impl NodeOptions {
         NodeOptions {
             config,
             dir,
+            founds: Founds::default(),
             max_clients: MAX_CLIENTS,
             tls: None,
             log,
@@ -82,6 +88,8 @@ pub enum StartError {
     Folder(FolderError),
     /// The log in the folder cannot be used: folder and reason.
     Log(PathBuf, String),
+    /// The folder is empty and no cluster is to be founded; who has dialed, if that is why.
+    Empty(PathBuf, Option<NodeId>),
     /// No node of the cluster has let it join: why.
     NotInvited(String),
     /// The machine refused something else: what and why.
@@ -108,6 +116,16 @@ impl fmt::Display for StartError {
             StartError::Folder(e) => e.fmt(f),
             StartError::Log(folder, reason) => {
                 write!(f, "cannot open the log in {}: {reason}", folder.display())
+            }
+            StartError::Empty(folder, caller) => {
+                write!(f, "the folder {} holds no log", folder.display())?;
+                match caller {
+                    Some(node) => write!(f, ", but node {node} of this cluster asks for this one")?,
+                    None => f.write_str(". A new cluster begins by `atoll node bootstrap`")?,
+                }
+                f.write_str(
+                    ". If the folder was lost, put it back, or join by `atoll node join --replace`",
+                )
             }
             StartError::NotInvited(reason) => write!(f, "cannot join the cluster: {reason}"),
             StartError::Machine(what, e) => write!(f, "cannot {what}: {e}"),

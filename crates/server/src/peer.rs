@@ -29,16 +29,17 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A greeting is short; a stranger may not make this node hold more.
 const MAX_GREETING: usize = 4 << 10;
 /// Strangers that may be greeting at one time.
-const MAX_GREETERS: usize = 64;
-/// Room in a frame beside the largest value: a batch of entries, or a chunk of a snapshot, around it.
-const FRAME_ROOM: usize = 64 << 20;
+pub(crate) const MAX_GREETERS: usize = 64;
+/// The largest value, and a batch of entries or a chunk of a snapshot around it. Not by this node's `max-value`: what
+/// was stored under a higher one must still reach it.
+const MAX_FRAME: usize = crate::LARGEST_VALUE + (64 << 20);
 const READ_BYTES: usize = 128 << 10;
 /// So much of a link is read ahead of the node, and one message: to read is quicker than to step.
 const AHEAD: usize = 2 << 20;
 
 /// Why a link ended.
 #[derive(Debug)]
-enum LinkError {
+pub(crate) enum LinkError {
     Io(io::Error),
     Timeout,
     Closed,
@@ -220,34 +221,18 @@ async fn speak(stream: Stream, to: &Outbound) -> LinkError {
     LinkError::Closed
 }
 
-/// What all links that peers dialed share.
-pub(crate) struct Inbound {
-    greeters: Cell<usize>,
-    max_frame: usize,
-}
-
-impl Inbound {
-    pub(crate) fn new(max_value: usize) -> Inbound {
-        Inbound { greeters: Cell::new(0), max_frame: max_value.saturating_add(FRAME_ROOM) }
-    }
-}
-
 /// Accepts links until the runtime ends.
-pub(crate) async fn accept<P: Served>(
-    listener: TcpListener,
-    inbound: Inbound,
-    shard: Rc<Shard<P>>,
-) {
-    let inbound = Rc::new(inbound);
+pub(crate) async fn accept<P: Served>(listener: TcpListener, shard: Rc<Shard<P>>) {
+    let greeters = Rc::new(Cell::new(0));
     loop {
         match listener.accept().await {
-            Ok((_, address)) if inbound.greeters.get() >= MAX_GREETERS => {
+            Ok((_, address)) if greeters.get() >= MAX_GREETERS => {
                 tracing::warn!(%address, "too many links are being set up: closed");
             }
             Ok((stream, address)) => {
-                let (inbound, shard) = (Rc::clone(&inbound), Rc::clone(&shard));
+                let (greeters, shard) = (Rc::clone(&greeters), Rc::clone(&shard));
                 tokio::task::spawn_local(async move {
-                    let (from, ended) = listen(stream, &inbound, &shard).await;
+                    let (from, ended) = listen(stream, &greeters, &shard).await;
                     let from = from.map(|n| n.0);
                     match ended {
                         LinkError::Refuses(_)
@@ -270,20 +255,20 @@ pub(crate) async fn accept<P: Served>(
 
 async fn listen<P: Served>(
     stream: TcpStream,
-    inbound: &Inbound,
+    greeters: &Cell<usize>,
     shard: &Shard<P>,
 ) -> (Option<NodeId>, LinkError) {
-    inbound.greeters.set(inbound.greeters.get() + 1);
+    greeters.set(greeters.get() + 1);
     let known = |node| shard.links.known(node);
     let greeted = greeted(stream, shard.links.tls.as_deref(), &shard.links.identity, known);
     let greeted = timeout(GREETING_TIMEOUT, greeted).await.unwrap_or(Err(LinkError::Timeout));
-    inbound.greeters.set(inbound.greeters.get() - 1);
+    greeters.set(greeters.get() - 1);
     let (from, stream) = match greeted {
         Ok(greeted) => greeted,
         Err(error) => return (None, error),
     };
     let replaced = shard.links.dialed_by(from);
-    let frames = FrameReader::new(inbound.max_frame);
+    let frames = FrameReader::new(MAX_FRAME);
     let (reading, writing) = stream.into_split();
     let ended = tokio::select! {
         ended = receive(reading, frames, from, shard) => ended,
@@ -293,18 +278,26 @@ async fn listen<P: Served>(
     (Some(from), ended)
 }
 
+/// How one who has dialed greets.
+pub(crate) async fn first_words(
+    stream: TcpStream,
+    tls: Option<&Tls>,
+) -> Result<(Greeting, Stream), LinkError> {
+    tune(&stream)?;
+    let mut stream = match tls {
+        Some(tls) => tls.peer(stream).await?,
+        None => Stream::Plain(stream),
+    };
+    Ok((hear(&mut stream).await?, stream))
+}
+
 async fn greeted(
     stream: TcpStream,
     tls: Option<&Tls>,
     identity: &Identity,
     known: impl Fn(NodeId) -> Known,
 ) -> Result<(NodeId, Stream), LinkError> {
-    tune(&stream)?;
-    let mut stream = match tls {
-        Some(tls) => tls.peer(stream).await?,
-        None => Stream::Plain(stream),
-    };
-    let greeting = hear(&mut stream).await?;
+    let (greeting, mut stream) = first_words(stream, tls).await?;
     match identity.admit(greeting, known) {
         Ok(from) => {
             say(&mut stream, &Greeting::Welcome).await?;

@@ -12,6 +12,8 @@ use storage::{Flaw, Scrubbed};
 const LEISURE: u32 = 100;
 /// The least and the most time between two pieces.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(10));
+/// So often the log looks whether its files are there.
+const ROLL_CALL: Duration = Duration::from_secs(5);
 
 /// One pass after the other, with `rest` before each, until the log ends.
 pub(crate) async fn run<P: Served>(
@@ -21,8 +23,16 @@ pub(crate) async fn run<P: Served>(
     metrics: ScrubMetrics,
 ) {
     let (mut pause, mut known) = (rest, None);
+    let mut calls = tokio::time::interval(ROLL_CALL);
+    calls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        tokio::time::sleep(pause).await;
+        let flawed = async {
+            calls.tick().await;
+            while !log.call_roll().await {
+                calls.tick().await;
+            }
+        };
+        let _ = tokio::time::timeout(pause, flawed).await;
         let Some((scrubbed, took)) = log.next_piece().await else { return };
         let mut found = None;
         pause = match scrubbed {

@@ -61,6 +61,8 @@ pub struct TlsFiles {
     pub key: PathBuf,
     /// The certificates of whom to believe.
     pub authority: PathBuf,
+    /// Of whom to believe as well about clients, but not about nodes.
+    pub client_authority: Option<PathBuf>,
 }
 
 /// Why there is no TLS: the file, and what is wrong with it.
@@ -101,10 +103,12 @@ fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     }
 }
 
-fn authority(file: &Path) -> Result<Arc<RootCertStore>, TlsError> {
+fn authority(file: &Path, more: Option<&Path>) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(file)? {
-        roots.add(certificate).map_err(|e| wrong(file)(&e))?;
+    for file in [file].into_iter().chain(more) {
+        for certificate in certificates(file)? {
+            roots.add(certificate).map_err(|e| wrong(file)(&e))?;
+        }
     }
     Ok(Arc::new(roots))
 }
@@ -117,7 +121,7 @@ pub fn client_config(
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(|e| wrong(authority_file)(&e))?
-        .with_root_certificates(authority(authority_file)?);
+        .with_root_certificates(authority(authority_file, None)?);
     let config = match own {
         None => builder.with_no_client_auth(),
         Some((certificate, key)) => {
@@ -134,19 +138,19 @@ pub fn client_config(
 struct Loaded {
     anyone: Arc<ServerConfig>,
     certified: Arc<ServerConfig>,
+    nodes: Arc<ServerConfig>,
     dial: Arc<ClientConfig>,
 }
 
 impl Loaded {
     fn from(files: &TlsFiles) -> Result<Loaded, TlsError> {
-        let TlsFiles { certificate, key, authority: roots } = files;
+        let TlsFiles { certificate, key, authority: roots, client_authority } = files;
         let chain = certificates(certificate)?;
-        let server = |verify: bool| {
+        let server = |believed: Option<Arc<RootCertStore>>| {
             let builder = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
                 .map_err(|e| wrong(certificate)(&e))?;
-            let builder = if verify {
-                let all = authority(roots)?;
+            let builder = if let Some(all) = believed {
                 let verifier = WebPkiClientVerifier::builder_with_provider(all, provider()).build();
                 builder.with_client_cert_verifier(verifier.map_err(|e| wrong(roots)(&e))?)
             } else {
@@ -157,16 +161,19 @@ impl Loaded {
             config.map(Arc::new).map_err(|e| wrong(certificate)(&e))
         };
         let dial = client_config(roots, Some((certificate, key)))?;
-        Ok(Loaded { anyone: server(false)?, certified: server(true)?, dial })
+        let certified = server(Some(authority(roots, client_authority.as_deref())?))?;
+        let nodes = server(Some(authority(roots, None)?))?;
+        Ok(Loaded { anyone: server(None)?, certified, nodes, dial })
     }
 }
 
 /// When each file was last written.
-type Written = [Option<SystemTime>; 3];
+type Written = [Option<SystemTime>; 4];
 
 fn written(files: &TlsFiles) -> Written {
     let time = |file: &Path| std::fs::metadata(file).and_then(|data| data.modified()).ok();
-    [time(&files.certificate), time(&files.key), time(&files.authority)]
+    let of_clients = files.client_authority.as_deref().and_then(time);
+    [time(&files.certificate), time(&files.key), time(&files.authority), of_clients]
 }
 
 /// TLS as this node does it.
@@ -225,7 +232,7 @@ impl Tls {
 
     /// A link that a peer dialed.
     pub(crate) async fn peer(&self, stream: TcpStream) -> io::Result<Stream> {
-        accept(stream, self.options.peers, self.current().certified).await
+        accept(stream, self.options.peers, self.current().nodes).await
     }
 
     /// A link that this node dials to `address`.

@@ -377,7 +377,7 @@ impl Disk for SimDisk {
     }
 
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
-        let found = self.files.remove(file).ok_or_else(|| error("remove", file, "no such file"))?;
+        let Some(found) = self.files.remove(file) else { return Ok(()) };
         // One whose name was never durable cannot come back.
         if !self.created.remove(file) {
             self.removed.insert(file.to_string(), found);

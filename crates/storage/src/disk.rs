@@ -4,7 +4,7 @@ use core::fmt;
 
 /// Flat files in one folder. The server's writes to a real one; the simulator's loses what was not synced.
 pub trait Disk {
-    /// Names and lengths of all files, in ascending order of name.
+    /// Names and lengths of all files, in ascending order of name. Not of one that has taken the name of a file in use.
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError>;
     /// Fills `into` from `offset`; short files are an error.
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError>;
@@ -17,7 +17,7 @@ pub trait Disk {
     fn sync(&mut self, file: &str) -> Result<(), DiskError>;
     /// Makes creations and removals of files durable.
     fn sync_folder(&mut self) -> Result<(), DiskError>;
-    /// Removes a file.
+    /// Removes a file, unless somebody else has.
     fn remove(&mut self, file: &str) -> Result<(), DiskError>;
 }
 

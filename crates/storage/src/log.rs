@@ -1,5 +1,6 @@
 //! The write-ahead log of one node: all its groups append to it, one sync serves them all.
 
+mod anchor;
 mod error;
 mod layout;
 mod recover;
@@ -14,6 +15,7 @@ pub use roster::Groups;
 pub use scrub::{Flaw, Scrubbed};
 
 use crate::Disk;
+use anchor::Anchor;
 use core::fmt;
 use core::ops::Range;
 use layout::{Before, Place, Records};
@@ -23,6 +25,11 @@ use staging::Staging;
 use std::collections::VecDeque;
 use stdx::{Planted, Position};
 use wire::Batch;
+
+/// Whether a file of this name may hold records.
+pub fn is_segment(file: &str) -> bool {
+    slots::slot_of(file).is_some()
+}
 
 /// How a log is laid out.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +41,8 @@ pub struct LogConfig {
     /// How many segments are written with zeros ahead of their use, while there is time: the rest of the log as long
     /// as it gets between two snapshots, so that a burst of writes finds it ready.
     pub ahead: usize,
+    /// Whether a log opens that has lost its newest segment, for one who only reads what is left.
+    pub may_be_short: bool,
     /// The bug a test plants, if any.
     pub planted: Planted,
 }
@@ -44,6 +53,7 @@ impl Default for LogConfig {
             segment_bytes: 32 << 20,
             piece_bytes: 1 << 20,
             ahead: 1,
+            may_be_short: false,
             planted: Planted::NONE,
         }
     }
@@ -61,6 +71,8 @@ pub struct Recovery {
     pub torn: Option<Torn>,
     /// What was durable and cannot be read: the groups it touches must not be served from this log.
     pub damage: Vec<Damage>,
+    /// The file of the newest segment, if that is lost and the log [may be short](LogConfig::may_be_short).
+    pub missed: Option<String>,
 }
 
 /// Where a torn tail was cut.
@@ -111,6 +123,8 @@ pub struct Log<D: Disk> {
     /// In order of sequence; the last takes appends. Empty until the first append.
     segments: VecDeque<Segment>,
     sequence: u64,
+    /// What was last written there, in this life.
+    anchor: Option<Anchor>,
     next: Position,
     durable: Position,
     /// The oldest position still needed, as the caller says.
@@ -258,6 +272,7 @@ impl<D: Disk> Log<D> {
         }
         self.slots.sync_folder(&mut self.disk)?;
         self.dirty.clear();
+        self.move_anchor()?;
         self.durable = self.next;
         let safe = self.claimed[0];
         let closed = self.segments.iter().take(self.segments.len().saturating_sub(1));
@@ -271,6 +286,16 @@ impl<D: Disk> Log<D> {
         }
         assert!(self.claimed[1] <= self.durable, "released what is not durable");
         Ok(())
+    }
+
+    fn move_anchor(&mut self) -> Result<(), LogError> {
+        let newest = self.segments.back().map(|it| Anchor { sequence: it.sequence, slot: it.slot });
+        let Some(newest) = newest.filter(|_| newest != self.anchor) else { return Ok(()) };
+        newest.write(&mut self.disk)?;
+        if self.anchor.replace(newest).is_none() {
+            self.slots.made_file();
+        }
+        self.slots.sync_folder(&mut self.disk)
     }
 
     /// Nothing before `before` is needed any more. Takes effect with the next batches: segments wholly below

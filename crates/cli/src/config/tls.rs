@@ -10,6 +10,7 @@ pub(super) struct Tls {
     certificate: PathBuf,
     key: PathBuf,
     authority: PathBuf,
+    client_authority: Option<PathBuf>,
     #[serde(default)]
     clients: Clients,
     #[serde(default)]
@@ -38,9 +39,9 @@ enum Peers {
 
 impl From<Tls> for TlsOptions {
     fn from(table: Tls) -> TlsOptions {
-        let Tls { certificate, key, authority, clients, peers } = table;
+        let Tls { certificate, key, authority, client_authority, clients, peers } = table;
         TlsOptions {
-            files: TlsFiles { certificate, key, authority },
+            files: TlsFiles { certificate, key, authority, client_authority },
             clients: match clients {
                 Clients::Off => Secured::Off,
                 Clients::Accepted => Secured::Accepted,

@@ -161,3 +161,35 @@ fn a_sector_that_cannot_be_read_costs_no_other() {
     let short = |_: &mut [u8], _| Err(io::ErrorKind::UnexpectedEof.into());
     untouched::read_around(short, 0, &mut bytes).unwrap_err();
 }
+
+#[test]
+fn a_file_behind_a_link_is_listed_and_a_link_to_nothing_is_named() {
+    let (dir, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let mut disk = FileDisk::open(dir.path()).unwrap();
+    std::os::unix::fs::symlink(elsewhere.path().join("moved"), dir.path().join("wal-000001"))
+        .unwrap();
+    assert!(disk.list().unwrap_err().reason.contains("/wal-000001: "));
+    std::fs::write(elsewhere.path().join("moved"), b"abc").unwrap();
+    assert_eq!(disk.list().unwrap(), [("wal-000001".to_owned(), 3)]);
+}
+
+#[test]
+fn a_file_in_use_is_missed_though_a_copy_has_its_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut disk = FileDisk::open(dir.path()).unwrap();
+    disk.write_at("wal", 0, b"abc").unwrap();
+    std::fs::write(dir.path().join("copy"), b"abc").unwrap();
+    std::fs::rename(dir.path().join("copy"), dir.path().join("wal")).unwrap();
+    assert_eq!(disk.list().unwrap(), []);
+    disk.remove("wal").unwrap();
+    assert!(dir.path().join("wal").exists(), "it is somebody else's");
+}
+
+#[test]
+fn nothing_is_written_into_a_folder_that_has_taken_the_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().join("data");
+    let mut disk = FileDisk::open(&folder).unwrap();
+    std::fs::rename(&folder, dir.path().join("old")).and(std::fs::create_dir(&folder)).unwrap();
+    assert!(disk.write_at("wal", 0, b"abc").unwrap_err().reason.contains("replaced"));
+}

@@ -58,7 +58,11 @@ pub(super) fn read_around(
 impl Disk for Untouched {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
         let file = self.folder.display().to_string();
-        files_in(&self.folder).map_err(|e| DiskError { verb: "list", file, reason: e.to_string() })
+        files_in(&self.folder, |_| false).map_err(|e| DiskError {
+            verb: "list",
+            file,
+            reason: e.to_string(),
+        })
     }
 
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {

@@ -93,6 +93,10 @@ fn refusals_have_the_codes_of_etcd() {
             put(client, vec![0; 1_600_000]).await.unwrap_err().code(),
             Code::InvalidArgument
         );
+        assert_eq!(
+            put(client, vec![0; 3 << 20]).await.unwrap_err().code(),
+            Code::ResourceExhausted
+        );
         let compact = |revision| {
             call::<CompactionResponse>(client, "KV/Compact", CompactionRequest { revision })
         };

@@ -30,6 +30,9 @@ impl Journal for Failing {
     fn scrub(&mut self) -> storage::Scrubbed {
         storage::Scrubbed::Done
     }
+    fn call_roll(&mut self) -> bool {
+        false
+    }
 }
 
 fn job(first: u64) -> Job {

@@ -13,7 +13,8 @@ fn tls(dir: &std::path::Path) -> Tls {
     let [certificate, key] = ["crt", "key"].map(|name| dir.join(name));
     std::fs::write(&certificate, made.cert.pem()).unwrap();
     std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-    let files = TlsFiles { authority: certificate.clone(), certificate, key };
+    let files =
+        TlsFiles { authority: certificate.clone(), certificate, key, client_authority: None };
     let (clients, peers) = (Secured::Required, Secured::Required);
     Tls::load(&TlsOptions { files, clients, certified: false, peers }).unwrap()
 }

@@ -33,6 +33,11 @@ pub enum LogError {
         /// The format version found; this program knows version 1.
         version: u16,
     },
+    /// The newest segment is not found. Nothing was changed.
+    Missing {
+        /// Where it was.
+        file: String,
+    },
     /// An earlier call failed.
     Stopped,
 }
@@ -58,6 +63,12 @@ impl fmt::Display for LogError {
                 f,
                 "log: {file} at offset {offset} has format version {version}, expected 1 or 2: \
                  a newer atoll wrote it"
+            ),
+            LogError::Missing { file } => write!(
+                f,
+                "log: {file} held the newest records, and is gone, damaged or an older copy: put it back, or replace \
+                 the node. A cluster of one node may go on without those writes: remove the file `{}`",
+                super::anchor::FILE
             ),
             LogError::Stopped => write!(f, "log: stopped after an earlier error"),
         }

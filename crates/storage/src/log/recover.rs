@@ -5,6 +5,7 @@
 //! One torn batch is not cut but counts as damage too: that which follows a damaged one. Only its header shows the
 //! other to be no tear, and a start may end before it has appended the next.
 
+use super::anchor::Anchor;
 use super::layout::{Before, HEADER, Header, Records, SECTOR};
 use super::roster::{GroupMask, Roster};
 use super::scan::{self, File, Found};
@@ -70,7 +71,7 @@ pub(super) fn open<D: Disk>(
 ) -> Result<(Log<D>, Recovery), LogError> {
     let mut files = scan::files(&mut disk)?;
     let mut items = Vec::with_capacity(files.iter().map(|file| file.found.len()).sum());
-    for File { slot, len, found } in &mut files {
+    for File { slot, len, found, .. } in &mut files {
         let item = |found| Item { slot: *slot, file_len: *len, found };
         items.extend(core::mem::take(found).into_iter().map(item));
     }
@@ -86,6 +87,12 @@ pub(super) fn open<D: Disk>(
     }
     assert!(walk.next >= walk.durable, "the header that claims it is durable stands after it");
     let sequence = items.last().map_or(0, |item| item.header().segment);
+    let anchor = Anchor::read(&mut disk).unwrap_or_default();
+    let missed = anchor.missed(sequence);
+    if let Some(file) = missed.clone().filter(|_| !config.may_be_short) {
+        return Err(LogError::Missing { file });
+    }
+    anchor.yield_to(walk.tail.map_or(0, |tail| tail.segment), &mut disk)?;
     let mut erase = walk.past_tail(&items);
     erase.extend(walk.remains(&mut disk, sequence)?);
     if !config.planted.is(Mutant::KeepPastTail) {
@@ -96,7 +103,7 @@ pub(super) fn open<D: Disk>(
     if !config.planted.is(Mutant::SkipSettle) {
         walk.settle(&mut disk, &erase)?;
     }
-    walk.finish(disk, config, sequence)
+    walk.finish(disk, config, sequence, missed)
 }
 
 impl<'a> Walk<'a> {
@@ -306,6 +313,7 @@ impl<'a> Walk<'a> {
         mut disk: D,
         config: LogConfig,
         sequence: u64,
+        missed: Option<String>,
     ) -> Result<(Log<D>, Recovery), LogError> {
         while self.segments.len() > 1 && self.segments[0].end <= self.claimed[0] {
             self.segments.pop_front();
@@ -320,7 +328,10 @@ impl<'a> Walk<'a> {
             // A damaged file stays as it is until its records are released: it is the evidence.
             let name = slots::name(file.slot);
             if !used && self.damage.iter().all(|damage| damage.file != name) {
-                slots.found_unused(&mut disk, file.slot, file.len)?;
+                match file.is_blank {
+                    true => slots.found_unused(&mut disk, file.slot, file.len)?,
+                    false => slots.found_released(file.slot, file.len),
+                }
             }
         }
         if self.segments.is_empty() {
@@ -334,6 +345,7 @@ impl<'a> Walk<'a> {
             slots,
             segments: self.segments,
             sequence,
+            anchor: None,
             next: self.next,
             durable: self.next,
             start: self.start,
@@ -350,6 +362,6 @@ impl<'a> Walk<'a> {
             failed: false,
         };
         let (next, start) = (self.next, self.start);
-        Ok((log, Recovery { next, start, torn: self.torn, damage: self.damage }))
+        Ok((log, Recovery { next, start, torn: self.torn, damage: self.damage, missed }))
     }
 }

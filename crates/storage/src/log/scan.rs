@@ -27,6 +27,8 @@ pub(super) struct File {
     pub(super) slot: u32,
     pub(super) len: u64,
     pub(super) found: Vec<Found>,
+    /// There were none.
+    pub(super) is_blank: bool,
 }
 
 /// Header and content of the batch that `bytes` begin with, if both verify.
@@ -84,7 +86,7 @@ pub(super) fn files<D: Disk>(disk: &mut D) -> Result<Vec<File>, LogError> {
         bytes = window.bytes;
         let newest = found.iter().map(|batch| batch.header.segment).max().unwrap_or(0);
         found.retain(|batch| batch.header.segment == newest);
-        files.push(File { slot, len, found });
+        files.push(File { slot, len, is_blank: found.is_empty(), found });
     }
     Ok(files)
 }

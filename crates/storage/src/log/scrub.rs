@@ -4,10 +4,10 @@
 //! Nothing is mended in place. A segment with a flaw is condemned as a whole, since flaws come in clusters
 //! (Bairavasundaram et al., SIGMETRICS 2007): it takes no more batches, and once released it is removed, not recycled.
 
-use super::Log;
 use super::layout::{HEADER, Header, Parsed};
 use super::scan::Window;
 use super::slots::{self, Segment};
+use super::{Log, anchor};
 use crate::Disk;
 use stdx::Position;
 
@@ -47,6 +47,25 @@ pub(super) struct Pass {
 }
 
 impl<D: Disk> Log<D> {
+    /// Looks whether all files still have their names: one that somebody has removed is written and read as before, and
+    /// missed at the next start. Answers whether [`Log::scrub`] has a flaw to tell of.
+    pub fn call_roll(&mut self) -> bool {
+        let Ok(files) = self.disk.list() else { return self.flaw.is_some() };
+        let lacks = |name: &str| files.binary_search_by(|(file, _)| (**file).cmp(name)).is_err();
+        let is_missing = |slot| lacks(&slots::name(slot));
+        self.slots.forget_missing(&mut self.disk, is_missing);
+        if self.anchor.take_if(|_| lacks(anchor::FILE)).is_some() {
+            let _ = self.disk.remove(anchor::FILE); // Closes it.
+        }
+        // To do without the newest of them is to do without all.
+        for segment in self.segments.iter_mut().rev().filter(|it| is_missing(it.slot)) {
+            segment.condemn();
+            let (file, reason) = (slots::name(segment.slot), "it was removed or replaced".into());
+            self.flaw.get_or_insert(Flaw { file, offset: 0, reason, before: segment.end });
+        }
+        self.flaw.is_some()
+    }
+
     /// Reads back whole batches until they make `bytes`, one at least. A read that fails is a flaw, too.
     pub fn scrub(&mut self, bytes: u64) -> Scrubbed {
         if let Some(flaw) = &self.flaw {

@@ -39,6 +39,9 @@ pub(super) struct Slots {
     spares: usize,
     highest: u32,
     ready: Vec<u32>,
+    /// Slots with their lengths that a start has found released. They wait for the first sync: what has released them
+    /// may be a file of another node, and then this one does not start.
+    released: Vec<(u32, u64)>,
     /// The slot that is being written with zeros, and how far.
     filling: Option<(u32, u64)>,
     folder_dirty: bool,
@@ -81,6 +84,7 @@ impl Slots {
             spares: SPARES.max(config.ahead),
             highest: 0,
             ready: Vec::new(),
+            released: Vec::new(),
             filling: None,
             folder_dirty: false,
             planted: config.planted,
@@ -96,6 +100,31 @@ impl Slots {
         self.highest = self.highest.max(slot);
     }
 
+    /// A slot found that holds only what was released.
+    pub(super) fn found_released(&mut self, slot: u32, len: u64) {
+        if self.would_keep(len) { self.ready.push(slot) } else { self.released.push((slot, len)) }
+    }
+
+    fn would_keep(&self, len: u64) -> bool {
+        len == self.segment_bytes && self.ready.len() < self.spares
+    }
+
+    /// Does without the spares that are gone.
+    pub(super) fn forget_missing(
+        &mut self,
+        disk: &mut impl Disk,
+        is_missing: impl Fn(u32) -> bool,
+    ) {
+        for slot in self.ready.extract_if(.., |slot| is_missing(*slot)) {
+            let _ = disk.remove(&name(slot)); // Closes it.
+        }
+    }
+
+    /// The folder has a new name in it.
+    pub(super) fn made_file(&mut self) {
+        self.folder_dirty = true;
+    }
+
     /// A slot found that holds nothing needed: a spare, one that was still being filled, or too many.
     pub(super) fn found_unused<D: Disk>(
         &mut self,
@@ -103,7 +132,7 @@ impl Slots {
         slot: u32,
         len: u64,
     ) -> Result<(), LogError> {
-        if len == self.segment_bytes && self.ready.len() < self.spares {
+        if self.would_keep(len) {
             self.ready.push(slot);
         } else {
             disk.remove(&name(slot))?;
@@ -174,6 +203,9 @@ impl Slots {
         in_use: usize,
     ) -> Result<(), LogError> {
         self.spares = (self.ahead + 4 * in_use).max(SPARES);
+        for (slot, len) in core::mem::take(&mut self.released) {
+            self.found_unused(disk, slot, len)?;
+        }
         released.try_for_each(|segment| {
             assert!(!self.ready.contains(&segment.slot), "a slot is ready or in use, never both");
             self.found_unused(disk, segment.slot, segment.size)

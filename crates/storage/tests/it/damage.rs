@@ -3,7 +3,7 @@
 use crate::support::{Record, batch, config, open, records_of};
 use sim::disk::{Fault, SimDisk};
 use stdx::{Position, Prng};
-use storage::{Damage, Disk, Log, Recovery};
+use storage::{Damage, Disk, Log, LogConfig, LogError, Recovery};
 use wire::Batch;
 
 const SEGMENT: u64 = 2048;
@@ -70,6 +70,11 @@ fn sample_until(seed: u64, until: u64, fault: Option<&(u64, Fault)>) -> Option<S
     Some(Sample { disk: log.into_disk(), all, firsts, last })
 }
 
+/// If the header of its only batch is hit, the newest segment is missed: what is left is judged all the same.
+fn lenient() -> LogConfig {
+    LogConfig { may_be_short: true, ..config(SEGMENT) }
+}
+
 fn oversized(first: Position) -> Batch {
     let mut batch = Batch::new(first);
     batch.push(77, |out| out.extend((0..3 * SEGMENT).map(|i| i as u8)));
@@ -99,6 +104,7 @@ fn judge(
         assert_eq!(*record, sample.all[record.0.0 as usize], "made up");
     }
     assert!(found.windows(2).all(|pair| pair[0].0 < pair[1].0), "out of order");
+    assert!(recovery.missed.is_none() || recovery.next <= sample.last, "a false alarm");
     let live = &sample.all[recovery.start.0 as usize..];
     let missing: Vec<&Record> = live.iter().filter(|record| !found.contains(record)).collect();
     if recovery.damage.is_empty() {
@@ -151,7 +157,7 @@ fn a_flipped_bit_at_every_offset() {
         for bit in 0..len * 8 {
             let mut disk = sample.disk.clone();
             disk.inject(Fault::BitFlip { file: file.clone(), bit });
-            let (log, recovery, found) = open(disk, config(SEGMENT)).unwrap();
+            let (log, recovery, found) = open(disk, lenient()).unwrap();
             let before = seen.damaged;
             judge(&sample, &recovery, &found, &[&file], &mut seen);
             if seen.damaged > before {
@@ -199,7 +205,7 @@ fn a_sector_that_was_never_written() {
     for at in 0..14 {
         for sector in 0..13 {
             let sample = sample(4, Some(&(at, Fault::StaleSector(sector))));
-            let (log, recovery, found) = open(sample.disk.clone(), config(SEGMENT)).unwrap();
+            let (log, recovery, found) = open(sample.disk.clone(), lenient()).unwrap();
             let files: Vec<String> =
                 recovery.damage.iter().map(|damage| damage.file.clone()).collect();
             let files: Vec<&str> = files.iter().map(|file| &**file).collect();
@@ -219,12 +225,58 @@ fn a_segment_that_is_gone_is_named() {
     for (file, _) in disk.list().unwrap() {
         let mut disk = sample.disk.clone();
         disk.remove(&file).unwrap();
-        let (_, recovery, found) = open(disk, config(SEGMENT)).unwrap();
-        if recovery.next >= sample.last {
-            judge(&sample, &recovery, &found, &[&file], &mut seen);
+        match open(disk, config(SEGMENT)) {
+            Ok((_, recovery, found)) => judge(&sample, &recovery, &found, &[&file], &mut seen),
+            Err(why) => assert_eq!(why, LogError::Missing { file }),
         }
     }
-    assert!(seen.damaged >= 2, "{seen:?}");
+    assert!(seen.damaged >= 2 && seen.torn == 0, "{seen:?}");
+}
+
+fn batches(count: u64, releases: bool) -> SimDisk {
+    let (mut log, _, _) = open(SimDisk::new(), config(SEGMENT)).unwrap();
+    for seed in 0..count {
+        log.release(if releases { log.next() } else { Position(0) });
+        log.append(&batch(&mut Prng::new(seed), log.next(), 1, 250)).unwrap();
+        log.sync().unwrap();
+    }
+    let mut disk = log.into_disk();
+    disk.crash_as(&mut Prng::new(0), sim::disk::Crash::LoseAll);
+    disk
+}
+
+#[test]
+fn the_newest_segment_is_missed_from_its_first_sync_on() {
+    for (count, file) in [(1, "wal-000001"), (5, "wal-000002")] {
+        let mut disk = batches(count, false);
+        disk.remove(file).unwrap();
+        let refused = open(disk.clone(), config(SEGMENT)).unwrap_err();
+        assert_eq!(refused, LogError::Missing { file: file.into() });
+        disk.remove("anchor").unwrap();
+        assert_eq!(open(disk, config(SEGMENT)).unwrap().1.next, Position(count - 1));
+    }
+}
+
+#[test]
+fn a_segment_that_a_start_has_cut_off_is_not_missed_by_the_next() {
+    let mut disk = batches(5, false);
+    disk.inject(Fault::BitFlip { file: "wal-000002".into(), bit: 110 * 8 });
+    for _ in 0..2 {
+        let (log, recovery, _) = open(disk, config(SEGMENT)).unwrap();
+        assert_eq!(recovery.next, Position(4));
+        disk = log.into_disk();
+    }
+}
+
+/// It says that all others are released. The node sees that it is another's, but only once the log is open.
+#[test]
+fn a_file_of_another_log_costs_no_file_of_this_one() {
+    let (mut own, other) = (batches(30, false), batches(100, true));
+    let files = own.list().unwrap();
+    own.write_at("wal-000001", 0, &other.content("wal-000001").unwrap()).unwrap();
+    let (log, recovery, _) = open(own, config(SEGMENT)).unwrap();
+    assert!(recovery.start > Position(30));
+    assert_eq!(log.into_disk().list().unwrap(), files);
 }
 
 /// The last batch may say that a segment is not needed; without it the one before says that it is. So it must
@@ -258,7 +310,7 @@ fn losing_the_last_batch_never_makes_a_released_segment_look_damaged() {
         let place = find(&mut disk, all.last().unwrap());
         // Its header, not only its content: what the header says is lost, too.
         disk.inject(Fault::BitFlip { file: place.0, bit: (place.1 - 100 + 72) * 8 });
-        let (_, recovery, found) = open(disk, config(SEGMENT)).unwrap();
+        let (_, recovery, found) = open(disk, lenient()).unwrap();
         assert_eq!(recovery.damage, [], "nothing durable was lost but the last batch");
         assert!(found == all[..all.len() - 1], "all before it is there again");
         let more = batch(&mut prng, log.next(), 1, 250);

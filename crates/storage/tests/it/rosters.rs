@@ -102,7 +102,7 @@ fn five(syncs: u32, released: u64) -> SimDisk {
 /// Whether a second start says what the first has said, which appended nothing: of five batches, each whole or wrong in
 /// its header or in its content.
 fn damage_stays_known(sound: &SimDisk, planted: Planted) -> bool {
-    let config = LogConfig { planted, ..config(SEGMENT) };
+    let config = LogConfig { planted, may_be_short: true, ..config(SEGMENT) };
     (0..3_usize.pow(5)).all(|case| {
         let mut disk = sound.clone();
         for sector in 0..5 {

@@ -110,3 +110,25 @@ fn a_pass_ends_though_the_log_outruns_it() {
         assert_eq!(ends.next(), Some(Scrubbed::Done));
     }
 }
+
+#[test]
+fn the_roll_call_misses_whichever_file_is_removed() {
+    let mut sound = sample();
+    sound.maintain().unwrap();
+    assert!(!sound.call_roll());
+    let mut flaws = 0;
+    for (file, _) in sound.disk_mut().list().unwrap() {
+        let mut log = sound.clone();
+        log.disk_mut().remove(&file).unwrap();
+        if log.call_roll() {
+            let flaw = pass(&mut log).unwrap_err();
+            assert_eq!(flaw.file, file);
+            heals(log, &flaw);
+            flaws += 1;
+        } else {
+            write(&mut log, 9, 400);
+            assert_eq!(log.disk().content(&file).is_some(), file == "anchor", "{file}");
+        }
+    }
+    assert_eq!(flaws, sound.segments());
+}

@@ -190,7 +190,7 @@ fn a_batch_larger_than_a_segment_has_one_of_its_own() {
         log.sync().unwrap();
     }
     let files = log.disk_mut().list().unwrap();
-    assert!(files.iter().all(|(_, len)| *len == 4096), "removed on release: {files:?}");
+    assert!(files.iter().all(|(_, len)| *len <= 4096), "removed on release: {files:?}");
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn zeros_are_written_ahead_in_bounded_pieces() {
         shared.disk.borrow_mut().list().unwrap().iter().map(|(_, len)| len).sum()
     };
     let mut before = size(&shared);
-    assert_eq!(before, 5 << 20, "the first segment is ready at open");
+    assert_eq!(before, (5 << 20) + 512, "the first segment is ready at open; and the anchor");
     for _ in 0..5 {
         assert!(!log.is_prepared(), "the log's thread would sleep with zeros left to write");
         log.maintain().unwrap();
@@ -214,7 +214,7 @@ fn zeros_are_written_ahead_in_bounded_pieces() {
     }
     assert!(log.is_prepared(), "the log's thread would never sleep");
     log.maintain().unwrap();
-    assert_eq!(size(&shared), 10 << 20, "one ahead is enough");
+    assert_eq!(size(&shared), (10 << 20) + 512, "one ahead is enough");
 }
 
 #[test]

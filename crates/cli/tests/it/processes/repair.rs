@@ -1,6 +1,6 @@
 //! A byte changes in a node's log. If a start finds it, the node gets a new replica; before that it needs nobody.
 
-use crate::cluster::{Cluster, page};
+use crate::cluster::{Cluster, Process, page};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 
@@ -50,14 +50,50 @@ fn logs_that_rot_while_they_are_used_are_written_anew() {
     }
     nodes.iter().for_each(|node| rot(&cluster, *node));
     for node in nodes {
-        cluster.wait_until(node, |http| {
-            let lines = ["atoll_log_flaws_total 1", "atoll_log_flawed 0"];
-            page(http, "/metrics").is_some_and(|it| lines.iter().all(|line| it.contains(line)))
-        });
+        cluster.wait_until(node, has_mended_a_flaw);
         assert!(!cluster.folder(node).join("wal-000001").exists());
         cluster.kill(node);
     }
     (1..=3).for_each(|node| cluster.launch(node));
     cluster.wait_ready(third);
     assert_eq!(cluster.client(third).text("GET k"), "rotten");
+}
+
+#[test]
+fn logs_that_are_removed_while_they_are_used_are_written_anew() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.client(1).text("SET k kept"), "OK");
+    for node in 1..=3 {
+        for slot in 1..=6 {
+            std::fs::remove_file(cluster.folder(node).join(format!("wal-{slot:06}")))
+                .expect("ours");
+        }
+    }
+    (1..=3).for_each(|node| cluster.wait_until(node, has_mended_a_flaw));
+    (1..=3).for_each(|node| cluster.kill(node));
+    (1..=3).for_each(|node| cluster.launch(node));
+    cluster.wait_ready(1);
+    assert_eq!(cluster.client(1).text("GET k"), "kept");
+}
+
+fn has_mended_a_flaw(http: std::net::SocketAddr) -> bool {
+    let lines = ["atoll_log_flaws_total 1", "atoll_log_flawed 0"];
+    page(http, "/metrics").is_some_and(|it| lines.iter().all(|line| it.contains(line)))
+}
+
+#[test]
+fn the_first_node_founds_no_second_cluster_when_its_folder_is_lost() {
+    let mut cluster = Cluster::start("");
+    cluster.kill(1);
+    std::fs::remove_dir_all(cluster.folder(1)).expect("ours");
+    let text = cluster.config(1);
+    let alone =
+        cluster.write_config("alone.toml", text.split_once("[[join]]").expect("a founder").0);
+    let refused = |verb: &[&str]| {
+        Process::start(&[verb, &["--config", alone.to_str().expect("a path")]].concat())
+            .err_to_the_end()
+    };
+    assert!(refused(&["node", "bootstrap"]).contains("of this cluster asks for this one"));
+    cluster.terminate();
+    assert!(refused(&["serve"]).contains("holds no log. A new cluster begins by"));
 }

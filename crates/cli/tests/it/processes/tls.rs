@@ -1,6 +1,6 @@
 //! TLS between real processes: who gets in, how a running cluster comes to it, and new certificates.
 
-use crate::cluster::{Cluster, PATIENCE, Process};
+use crate::cluster::{Cluster, PATIENCE, Process, local};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -130,4 +130,24 @@ fn a_running_cluster_comes_to_tls_node_by_node() {
         }
     }
     pings(&mut connect(cluster.client_address(1), dir.path(), None)).expect("clients may as well");
+}
+
+#[test]
+fn a_client_with_an_authority_of_its_own_does_not_pass_for_a_node() {
+    let [nodes, clients] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+    certificates(nodes.path(), "node");
+    certificates(clients.path(), "client");
+    for file in ["client.key", "client.crt"] {
+        std::fs::copy(clients.path().join(file), nodes.path().join(file)).expect("copied");
+    }
+    let theirs = format!(", client-authority = {:?} }}", clients.path().join("authority.crt"));
+    let cluster =
+        Cluster::start(&tls(nodes.path(), "certified", "required").replace(" }", &theirs));
+    for name in ["node", "client"] {
+        pings(&mut connect(cluster.client_address(1), nodes.path(), Some(name))).expect(name);
+    }
+    // Who is let in and says nothing is only hung up on.
+    let mut link = connect(local(cluster.ports[0][1]), nodes.path(), Some("client"));
+    let said = link.read(&mut [0]).expect_err("no node").to_string();
+    assert!(said.contains("fatal alert"), "{said}");
 }

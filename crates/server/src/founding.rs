@@ -1,0 +1,72 @@
+//! A node that founds a cluster alone cannot tell a new folder from one that was lost. If others had joined it, they
+//! dial it every second: so it listens before it founds a second cluster at the address of the first.
+
+use crate::greeting::Greeting;
+use crate::options::{NodeOptions, StartError};
+use crate::peer;
+use crate::tls::Tls;
+use std::rc::Rc;
+use stdx::{Duration, NodeId};
+use tokio::net::TcpListener;
+use tokio::runtime::LocalOptions;
+use tokio::task::JoinSet;
+
+/// A peer pauses for a second at most, and its kernel repeats an unanswered `SYN` within two.
+const LISTEN: Duration = Duration::from_millis(3_500);
+
+/// What a founding node does if its folder is empty.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Founds {
+    /// It founds the cluster. Other founders will tell it if it has before.
+    #[default]
+    AtOnce,
+    /// The same, unless a node of a cluster of that name dials it within some seconds.
+    UnlessMissed,
+    /// It does not start.
+    Never,
+}
+
+/// Blocks until it is known whether an empty folder may become that of a new cluster.
+pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Result<(), StartError> {
+    match options.founds {
+        Founds::AtOnce => return Ok(()),
+        Founds::Never => return Err(StartError::Empty(options.dir.clone(), None)),
+        Founds::UnlessMissed => {}
+    }
+    tracing::info!(
+        "the folder is empty: founding a cluster, unless a node of one asks for this one"
+    );
+    let failed = |e| StartError::Machine("listen for peers", e);
+    let tls = options.tls.as_ref().map(Tls::load).transpose().map_err(StartError::Tls)?;
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().build_local(LocalOptions::default()).map_err(failed)?;
+    runtime.block_on(async {
+        let peers = TcpListener::from_std(peers).map_err(failed)?;
+        let caller = caller(peers, tls.map(Rc::new), &options.config.cluster);
+        match tokio::time::timeout(LISTEN, caller).await {
+            Ok(node) => Err(StartError::Empty(options.dir.clone(), Some(node))),
+            Err(_) => Ok(()),
+        }
+    })
+}
+
+/// The first node that dials, of a cluster with this name.
+async fn caller(mut peers: TcpListener, tls: Option<Rc<Tls>>, name: &str) -> NodeId {
+    let mut greeters = JoinSet::new();
+    loop {
+        let has_room = greeters.len() < peer::MAX_GREETERS;
+        tokio::select! {
+            (stream, _) = axum::serve::Listener::accept(&mut peers), if has_room => {
+                let tls = tls.clone();
+                greeters.spawn_local(async move { peer::first_words(stream, tls.as_deref()).await });
+            }
+            Some(said) = greeters.join_next() => {
+                if let Ok(Ok((Greeting::Hello { cluster, from, .. }, _))) = said
+                    && cluster.rsplit_once('#').map_or(&*cluster, |(name, _)| name) == name
+                {
+                    return from;
+                }
+            }
+        }
+    }
+}
