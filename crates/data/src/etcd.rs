@@ -47,13 +47,14 @@ pub(crate) enum Access {
 /// The command that does `request`, unless no state would allow it.
 pub fn command(request: Request) -> Result<Args, Error> {
     let op = RequestOp { request: Some(request) };
-    let bytes = prost::Message::encode_to_vec(&op);
-    valid::size(&bytes)?;
     let name: &[u8] = match valid::access(&op)? {
         Access::Read => b"ETCD_RO",
         Access::Delete => b"ETCD_DEL",
         Access::Put => b"ETCD",
     };
+    // Only now: each level of nesting goes through all that is below it.
+    let bytes = prost::Message::encode_to_vec(&op);
+    valid::size(&bytes)?;
     Ok([name, PREFIX, &bytes].into_iter().collect())
 }
 

@@ -10,6 +10,9 @@ use storage::{Needs, Stretch, Ticket};
 use wire::resp::Args;
 use wire::{Reader, Wire};
 
+/// So many keys that are due come with a load, if there is room.
+const DUE_AHEAD: usize = 128;
+
 impl Db {
     /// Whether keys may have to be loaded: else there is nothing to prepare.
     pub fn misses(&self) -> bool {
@@ -45,7 +48,8 @@ impl Db {
     }
 
     /// Makes everything in `needs` resident, or answers the ticket of a load to wait for. After `Ok`, executing
-    /// what they are the needs of, at `now_ms`, does not miss. A load brings what `ahead` says as well.
+    /// what they are the needs of, at `now_ms`, does not miss. A load brings what `ahead` says as well, and keys
+    /// that later entries will find due.
     pub fn prepare(
         &mut self,
         needs: Needs,
@@ -53,6 +57,10 @@ impl Db {
         ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), u64> {
         let needs = self.padded(needs, now_ms, usize::MAX);
+        let ahead = &mut || {
+            let due = self.expiries.iter().take(DUE_AHEAD).take_while(|(at, _)| *at <= now_ms);
+            ahead().into_iter().chain(due.map(|(_, key)| key.to_vec())).collect()
+        };
         self.table.want(&needs, ahead).map_err(|Ticket(ticket)| ticket)
     }
 

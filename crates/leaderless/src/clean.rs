@@ -35,6 +35,11 @@ pub(crate) struct Cleaning {
 }
 
 impl Leaderless {
+    /// Whether values may be removed because the clock says that they have expired: all owners follow the first.
+    pub fn trust_clock(&mut self, trusts: bool) {
+        self.trusts_clock = trusts;
+    }
+
     /// Two whole sweeps have passed.
     pub(crate) fn clean(&mut self, now: Now, before: Whole, out: &mut Effects<Leaderless>) {
         let mut closed = self.table.clock.clone();
@@ -57,7 +62,7 @@ impl Leaderless {
         assert!(self.cleaning.is_some(), "nothing to clean");
         for _ in 0..KEYS {
             let settled = self.settle_next();
-            let expired = self.table.expire(now.wall);
+            let expired = self.trusts_clock && self.table.expire(now.wall);
             let buried = self.bury_next();
             if !settled && !expired && !buried {
                 self.cleaning = None;

@@ -4,7 +4,6 @@ use crate::log::Thing;
 use crate::state::Timer;
 use crate::table::place;
 use crate::{Config, Leaderless, Record};
-use clock::Hybrid;
 use protocol::{Mutant, Now, Position, Prng};
 
 impl Leaderless {
@@ -25,7 +24,7 @@ impl Leaderless {
     /// [`Leaderless::recalled`], before the first step.
     pub fn recall(&mut self, now: Now, at: Position, record: &Record) {
         assert_eq!(self.steps, 0, "a record of an earlier life, after a step of this one");
-        self.remember_stamps(record);
+        self.remember_stamps(now, record);
         match record {
             Record::Key { key, known } => {
                 let place = place(key);
@@ -67,13 +66,14 @@ impl Leaderless {
         }
     }
 
-    /// Stamps never go back, whatever the clock did while this replica was down.
-    fn remember_stamps(&mut self, record: &Record) {
+    /// Its own stamps never go back, whatever the clock did while it was down. Those of others it hears as it did.
+    fn remember_stamps(&mut self, now: Now, record: &Record) {
         let (Record::Key { known, .. } | Record::Hint { known, .. }) = record else { return };
-        let stamps = known.standing.values().map(|version| version.stamp);
-        let newest = stamps.max().unwrap_or_default();
-        if (newest.wall, newest.count) > (self.stamp.wall, self.stamp.count) {
-            self.stamp = Hybrid { node: self.config.id, ..newest };
+        for stamp in known.standing.values().map(|version| version.stamp) {
+            match stamp.node == self.config.id {
+                true => self.stamp = self.stamp.max(stamp),
+                false => self.hear(now, stamp),
+            }
         }
     }
 }

@@ -48,6 +48,7 @@ pub struct Leaderless {
     /// Retired owners with which the next sweep compares.
     pub(crate) guests: NodeSet,
     pub(crate) stamp: Hybrid,
+    pub(crate) trusts_clock: bool,
     pub(crate) counter: Counter,
     /// The last ticket given out.
     pub(crate) tickets: u64,
@@ -114,6 +115,7 @@ impl Leaderless {
             met: NodeSet::new(),
             guests: NodeSet::new(),
             stamp: Hybrid::new(config.id),
+            trusts_clock: true,
             counter: Counter::default(),
             // Answers to what an earlier life has asked are answers to nothing.
             tickets: rng.next_u64() >> 16,

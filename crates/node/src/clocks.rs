@@ -10,6 +10,10 @@
 //!   the leader's clock;
 //! - coordinates no write where the latest wins (`quorum`): its stamps would beat all others, or none;
 //! - says so in its log, in INFO and in `/metrics`; and NODE LIST says so of it, at every node that sees it.
+//!
+//! That takes seconds, and one step is enough to expire every key, and to stamp a log with a time from which it never
+//! goes back. So a clock that [leaps](LEAP) ahead is not followed until a majority shows the same: meanwhile the node
+//! counts on from where it was ([`Clocks::steady`]).
 
 use crate::api::Event;
 use crate::state::Node;
@@ -17,6 +21,9 @@ use alloc::collections::BTreeMap;
 use protocol::Effects;
 use stdx::{Duration, Instant, Mutant, NodeId, Now, WallClock};
 use wire::wire_struct;
+
+/// A clock that jumps by more has leapt. Over quorums, what has expired is kept so long.
+const LEAP: Duration = Duration::from_secs(60);
 
 /// What a node says of its clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +45,8 @@ struct Peer {
     came: Instant,
     /// By how many microseconds it is ahead of the clock here, at least; below zero: behind it.
     ahead: i64,
+    /// It was within a leap of the clock here, which has not leapt since.
+    is_near: bool,
 }
 
 /// The clocks of the cluster, as this node sees them.
@@ -46,6 +55,12 @@ pub(crate) struct Clocks {
     peers: BTreeMap<NodeId, Peer>,
     /// By how many microseconds the clock here is ahead of most others, if it is wrong.
     pub(crate) off: Option<i64>,
+    /// The last time that was believed, and when.
+    believed: Option<(WallClock, Instant)>,
+    /// By how many microseconds the clock here is ahead of what is believed.
+    withheld: u64,
+    /// A majority has shown about the time that is believed. Until then the clock may have leapt before the start.
+    pub(crate) is_confirmed: bool,
 }
 
 fn micros(span: Duration) -> i64 {
@@ -58,25 +73,64 @@ fn allowed(now: Now) -> i64 {
 }
 
 impl Clocks {
+    /// The time by which the node goes, when its machine says `now`.
+    pub(crate) fn steady(&mut self, now: Now) -> Now {
+        let count_on = |(wall, at): (WallClock, Instant)| {
+            wall.0.saturating_add_signed(micros(now.mono.since(at)))
+        };
+        let expected = self.believed.map_or(now.wall.0, count_on);
+        let leap = micros(LEAP).unsigned_abs();
+        if now.wall.0.abs_diff(expected.saturating_add(self.withheld)) > leap {
+            self.peers.values_mut().for_each(|peer| peer.is_near = false);
+        }
+        self.withheld = now.wall.0.saturating_sub(expected);
+        if self.withheld <= leap {
+            (self.believed, self.withheld) = (Some((now.wall, now.mono)), 0);
+        }
+        Now { wall: WallClock(now.wall.0 - self.withheld), ..now }
+    }
+
+    /// What the machine's clock shows at a [steady](Clocks::steady) time.
+    fn shown(&self, now: Now) -> WallClock {
+        WallClock(now.wall.0 + self.withheld)
+    }
+
+    /// By how many microseconds the clock here is wrong, or has leapt unconfirmed.
+    pub(crate) fn doubt(&self) -> Option<i64> {
+        self.off.or(i64::try_from(self.withheld).ok().filter(|it| *it > 0))
+    }
+
+    /// Believes the clock here if a majority shows the same; and the majority, if it has never agreed with them.
+    fn confirm(&mut self, now: Now, nodes: usize) {
+        let near = 1 + self.peers.values().filter(|peer| peer.is_near).count();
+        let shown = self.shown(now);
+        if 2 * near > nodes {
+            (self.believed, self.is_confirmed) = (Some((shown, now.mono)), true);
+        } else if let Some(off) = self.off.filter(|_| !self.is_confirmed) {
+            self.believed = Some((WallClock(shown.0.saturating_sub_signed(off)), now.mono));
+        }
+    }
+
     /// A peer says what its clock shows. Nothing follows until it answers to what this node has said.
     pub(crate) fn heard(&mut self, now: Now, (me, from): (NodeId, NodeId), reading: &Reading) {
         let echo = reading.heard.iter().find(|(node, _)| *node == me);
         let round = echo.map(|(_, (sent, held))| now.mono.since(*sent).saturating_sub(*held));
         // It was read after this node had spoken, and before now.
-        let least = i64::try_from(i128::from(reading.wall.0) - i128::from(now.wall.0));
+        let least = i64::try_from(i128::from(reading.wall.0) - i128::from(self.shown(now).0));
         let least = least.unwrap_or(i64::MAX);
         let ahead = round.map_or(0, |round| {
             let most = least.saturating_add(micros(round));
             if least > 0 { least } else { most.min(0) }
         });
-        self.peers.insert(from, Peer { sent: reading.sent, came: now.mono, ahead });
+        let is_near = least.saturating_abs() <= micros(LEAP);
+        self.peers.insert(from, Peer { sent: reading.sent, came: now.mono, ahead, is_near });
     }
 
     /// What this node says of its own.
     pub(crate) fn reading(&self, now: Now) -> Reading {
         let heard = self.peers.iter();
         let heard = heard.map(|(node, peer)| (*node, (peer.sent, now.mono.since(peer.came))));
-        Reading { wall: now.wall, sent: now.mono, heard: heard.collect() }
+        Reading { wall: self.shown(now), sent: now.mono, heard: heard.collect() }
     }
 
     /// Whether the clock here is wrong, in a cluster of so many: by how much, as the median of the others has it.
@@ -96,6 +150,15 @@ impl Clocks {
 }
 
 impl Node {
+    /// See [`Clocks::steady`]. Nobody tells the time to a node that is alone, or at level 0.
+    pub(crate) fn steady(&mut self, now: Now) -> Now {
+        if self.level == 0 || self.cluster.nodes.len() == 1 {
+            self.clocks.believed = None;
+        }
+        self.clocks.is_confirmed |= self.cluster.nodes.len() == 1;
+        self.clocks.steady(now)
+    }
+
     /// Looks whether the clock here is wrong, and tells the operator when that changes.
     pub(crate) fn look_at_clocks(&mut self, now: Now, holds: Duration, out: &mut Effects<Node>) {
         let off = self.clocks.judge(now, self.cluster.nodes.len(), holds);
@@ -104,5 +167,6 @@ impl Node {
             Node::event(out, Event::Clock { ahead_ms: off.map(|micros| micros / 1000) });
         }
         self.clocks.off = off;
+        self.clocks.confirm(now, self.cluster.nodes.len());
     }
 }

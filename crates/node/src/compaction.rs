@@ -55,6 +55,11 @@ impl Node {
         if is_due && (is_overdue || !group.line.is_reserved(now.mono)) && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }
+        self.unpin(now, out);
+    }
+
+    /// Has the group move on that keeps the log long, if one does.
+    pub(crate) fn unpin(&mut self, now: Now, out: &mut Effects<Node>) {
         self.watch_pins(now);
         if let Some(pinning) = self.pinning()
             && !self.halted(pinning)
@@ -173,6 +178,29 @@ impl Node {
         }
     }
 
+    /// Whether a follower lets the snapshot up to `index` wait. The chunks of transfers that were given up stay in the
+    /// log until it has moved on, which it cannot during one: so if they keep the log long, it does between two.
+    pub(crate) fn sheds_transfers(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        index: u64,
+        out: &mut Effects<Node>,
+    ) -> bool {
+        let is_pinning = self.pins(id);
+        let group = self.groups.get_mut(&id).expect("just seen");
+        if let Some(given_up) = group.staging.take_if(|it| is_pinning && it.loading.index < index) {
+            group.is_shedding = true;
+            self.sweep.unstage(Some(given_up));
+            if self.can_move_on(id) {
+                self.move_on(now, id, out);
+            }
+        }
+        let group = self.groups.get_mut(&id).expect("just seen");
+        group.is_shedding &= group.is_writing();
+        group.is_shedding
+    }
+
     /// Bytes of the entries that a group has not applied, if they fit into one record.
     fn to_carry(&self, id: GroupId) -> Option<u64> {
         let group = &self.groups[&id];
@@ -211,10 +239,15 @@ impl Node {
     /// states anew then costs a quarter of what was logged at most. A small group does not wait for that beside large
     /// ones, but goes as if all were like it: together those cost another quarter at most.
     fn pinning(&self) -> Option<GroupId> {
-        let (state, oldest, id) = self.census.oldest()?;
+        self.census.oldest().map(|(.., id)| id).filter(|id| self.pins(*id))
+    }
+
+    fn pins(&self, id: GroupId) -> bool {
+        let (state, oldest) =
+            (self.census.oldest().map_or(0, |it| it.0), self.groups[&id].kept.logged);
         let alike = self.groups[&id].counted.bytes.saturating_mul(self.census.len() as u64);
         let state =
             if self.config.planted.is(Mutant::SmallGroupPins) { state } else { state.min(alike) };
-        (self.logged - oldest > (2 * self.config.snapshot_bytes).max(4 * state)).then_some(id)
+        self.logged - oldest > (2 * self.config.snapshot_bytes).max(4 * state)
     }
 }

@@ -15,20 +15,18 @@
 //! sum that is wrong, or entries that changed under it, do not stay hidden. Whoever finds that makes the sum anew and
 //! tells the leader, who would not ask again while nothing is written.
 
+mod rebuild;
+
 use crate::api::Event;
-use crate::backup::Export;
-use crate::catalog::CATALOG_GROUP;
-use crate::gateway::Owner;
-use crate::group::{Group, Queue};
+use crate::group::Group;
 use crate::machine::Machine;
 use crate::message::{Content, GroupId};
-use crate::proposal::{Operation, Outcome, Session};
+use crate::proposal::{Outcome, Session};
 use crate::state::{Node, Timer};
-use crate::throttle::REBUILD;
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
-use stdx::{Duration, Mutant, NodeId, Now};
-use wire::resp::Reply;
+use rebuild::Rebuild;
+use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// How often replicas are compared.
 pub(crate) const PERIOD: Duration = Duration::from_secs(10);
@@ -36,6 +34,17 @@ pub(crate) const PERIOD: Duration = Duration::from_secs(10);
 const SLICE: usize = 10_000;
 /// At how many groups.
 const GROUPS: usize = 8;
+/// How long a move waits for sums, in election timeouts; and how often it asks, while those that came decide nothing.
+const VETTING: (u32, u8) = (3, 16);
+
+/// A leader compares the replicas before a move changes the voters.
+#[derive(Clone, Copy, Debug, Default)]
+struct Vetting {
+    /// Its term, and the move's epoch.
+    cause: (u64, u64),
+    asked: u8,
+    until: Instant,
+}
 
 /// What a group knows about its replicas being equal.
 #[derive(Clone, Debug, Default)]
@@ -49,31 +58,11 @@ pub(crate) struct Compared {
     is_revised: bool,
     /// As the leader: no sum has a majority. A copy of this state must not come to decide it.
     pub(crate) is_disputed: bool,
+    vetting: Vetting,
     /// This replica is not what a majority is.
     pub(crate) quarantined: bool,
     /// The state that it will have instead.
     rebuild: Option<Box<Rebuild>>,
-}
-
-#[derive(Clone, Debug)]
-struct Rebuild {
-    backup: u64,
-    /// The chunk that was asked for last; 0 is the head.
-    seq: u64,
-    machine: Option<Machine>,
-    /// Which view the head was of. Older leaders do not say.
-    view: Option<Reply>,
-    stage: Stage,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    /// Waits for the leader.
-    Asked,
-    /// Has that chunk, and waits for its engine before it asks for the next.
-    Taken,
-    /// Has all, and waits until its own log reaches so far.
-    Whole,
 }
 
 impl Node {
@@ -84,7 +73,7 @@ impl Node {
         self.save_users(out); // If something was in the way.
         // Only those of which something is new since all replicas were equal.
         for id in core::mem::take(&mut self.census.unsettled) {
-            self.ask_for_sums(id, out);
+            self.ask_for_sums(now, id, out);
             self.tell_revised(id, out);
             self.rebuild(now, id, out); // In quarantine, and refused the last time.
             let open = |it: &Group| it.is_quarantined() || it.compares() || it.compared.is_revised;
@@ -124,10 +113,53 @@ impl Node {
         out.send_early(leader, self.packet(Content::Sum { group: id, index, sum }));
     }
 
-    fn ask_for_sums(&mut self, id: GroupId, out: &mut Effects<Node>) {
+    /// Whether the move of this epoch may change who votes. The replicas are compared first: a new leader knows of no
+    /// dispute, and a replica that was started again not of its quarantine.
+    pub(crate) fn vet(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        epoch: u64,
+        out: &mut Effects<Node>,
+    ) -> bool {
+        let group = &self.groups[&id];
+        let (cause, Compared { vetting, sums, .. }) = ((group.raft.term(), epoch), &group.compared);
+        let asked = if vetting.cause == cause { vetting.asked } else { 0 };
+        let owes = |node: &NodeId| !sums.contains_key(node) && self.can_judge(now, id, *node);
+        if group.raft.voters().len() == 1 || asked > 0 && !group.judges().iter().any(owes) {
+            return true;
+        }
+        if asked > 0 && now.mono < vetting.until {
+            return false;
+        }
+        let is_right =
+            group.right_sum().is_some_and(|it| sums.get(&self.identity.node) == Some(&it));
+        if asked > 0 && is_right || asked == VETTING.1 {
+            return true;
+        }
+        let until = now.mono + self.config.election.1 * VETTING.0;
+        self.groups.get_mut(&id).expect("led here").compared.vetting =
+            Vetting { cause, asked: asked + 1, until };
+        self.ask_for_sums(now, id, out);
+        false
+    }
+
+    /// Whether a sum may be expected of the replica on `node`.
+    fn can_judge(&self, now: Now, id: GroupId, node: NodeId) -> bool {
+        let is_sound =
+            self.catalog().partition(id).is_none_or(|it| !it.is_damaged(it.serving(), node));
+        is_sound && (node == self.identity.node || self.answers(now, node))
+    }
+
+    fn ask_for_sums(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let me = self.identity.node;
+        // A party that is lost must be replaced, right or wrong.
+        let is_there = |node: &NodeId| self.can_judge(now, id, *node);
+        let stays = |it: &Group| it.compared.is_disputed && it.judges().iter().all(is_there);
+        let is_disputed = self.groups.get(&id).is_some_and(|group| stays(group));
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let index = group.machine.applied();
+        // Followers may have applied more than their leader, but not more than it has committed.
+        let index = group.raft.commit_index();
         if !group.raft.is_leading() || group.compared.quarantined || self.level == 0 {
             return; // Nodes without levels do not know the question.
         }
@@ -135,9 +167,10 @@ impl Node {
             return; // Nothing has changed since all were equal.
         }
         (group.compared.index, group.compared.is_revised) = (index, false);
-        group.compared.is_disputed &=
-            group.judges().iter().all(|it| group.compared.sums.contains_key(it));
-        group.compared.sums = [(me, group.machine.sum())].into();
+        group.compared.is_disputed = is_disputed;
+        let is_there = group.machine.applied() == index;
+        group.compared.sums = is_there.then(|| (me, group.machine.sum())).into_iter().collect();
+        group.compared.due = (!is_there).then_some((index, me));
         let members: Vec<NodeId> = group.full_nodes().collect();
         for node in members.into_iter().filter(|node| *node != me) {
             // Early: it asks about committed state.
@@ -193,12 +226,11 @@ impl Node {
         group.compared.sums.insert(from, sum);
         self.census.unsettled.insert(id); // It may have come unasked.
         let sums = group.compared.sums.clone();
-        let has = |sum: &u64| judges.iter().filter(|it| sums.get(it) == Some(sum)).count();
         let keyspace = group.info.keyspace.name.clone();
-        match sums.values().find(|sum| has(sum) >= protocol::quorum::majority(judges.len())) {
+        match group.right_sum() {
             Some(right) => {
                 group.compared.is_disputed = false;
-                for (node, _) in sums.iter().filter(|(_, sum)| *sum != right) {
+                for (node, _) in sums.iter().filter(|(_, sum)| **sum != right) {
                     if *node == me {
                         self.quarantine(now, id, index, out);
                     } else {
@@ -219,6 +251,9 @@ impl Node {
     pub(crate) fn forget_sums(&mut self, node: NodeId) {
         for id in self.census.led_by(self.identity.node).collect::<Vec<_>>() {
             let group = self.groups.get_mut(&id).expect("led here");
+            if group.info.keyspace.replica_on(node).is_some() {
+                group.compared.vetting = Vetting::default();
+            }
             if group.compared.sums.remove(&node).is_some() {
                 self.census.unsettled.insert(id);
             }
@@ -292,166 +327,16 @@ impl Node {
         }
         self.rebuild(now, id, out);
     }
-
-    /// Begins to fetch the state from whoever leads, unless that is under way.
-    pub(crate) fn rebuild(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let backup = self.rng.next_u64();
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let idle = group.compared.quarantined && group.compared.rebuild.is_none();
-        if !idle || group.raft.is_leading() || group.leader_node().is_none() {
-            return;
-        }
-        let rebuild = Rebuild { backup, seq: 0, machine: None, view: None, stage: Stage::Asked };
-        group.compared.rebuild = Some(Box::new(rebuild));
-        self.hold_log(id);
-        self.rebuild_request(now, id, Export::Begin { backup }, out);
-    }
-
-    fn rebuild_request(&mut self, now: Now, id: GroupId, export: Export, out: &mut Effects<Node>) {
-        let rebuild = self.groups[&id].compared.rebuild.as_ref().expect("it asks");
-        let owner = Owner::Rebuild(id, rebuild.backup);
-        self.request(now, id, (owner, false, Operation::Export(export)), out);
-    }
-
-    /// The leader has given a piece of its state, or refused.
-    pub(crate) fn rebuild_step(
-        &mut self,
-        now: Now,
-        (id, backup): (GroupId, u64),
-        outcome: &Outcome,
-        out: &mut Effects<Node>,
-    ) {
-        let Some(info) = self.groups.get(&id).map(|group| group.info.clone()) else { return };
-        let (db, planted) = (self.empty_db(&info), self.config.planted);
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let Some(rebuild) = &mut group.compared.rebuild else { return };
-        if rebuild.backup != backup || rebuild.stage != Stage::Asked {
-            return; // Of an earlier attempt; or the answer to its last word, that the leader may drop its view.
-        }
-        let piece = match outcome {
-            Outcome::Done(replies) => replies.first().and_then(piece),
-            _ => None,
-        };
-        let taken = piece.and_then(|(chunk, last, view)| {
-            match &mut rebuild.machine {
-                None => rebuild.machine = Some(Machine::stage(chunk, db, planted).ok()?),
-                Some(_) if rebuild.view.as_ref() != view => return None,
-                Some(machine) => machine.load(chunk).ok()?,
-            }
-            rebuild.view = view.cloned();
-            Some(last)
-        });
-        match taken {
-            None if rebuild.machine.is_some() && is_put_off(outcome) => {
-                let export = Export::Chunk { backup, seq: rebuild.seq };
-                self.rebuild_request(now, id, export, out);
-            }
-            None if is_put_off(outcome) || matches!(outcome, Outcome::Stale(_)) => {
-                self.give_up_rebuild(id, out);
-                self.timers.set(Timer::Rebuild(id), Some(now.mono + self.config.election.0));
-            }
-            // Refused, or unreadable: it begins anew after a period.
-            None => self.give_up_rebuild(id, out),
-            Some(false) => {
-                rebuild.stage = Stage::Taken;
-                self.sent(now, piece.map_or(0, |(chunk, ..)| chunk.len()));
-                self.hold_log(id);
-                self.fetch_next(now, id, out);
-            }
-            Some(true) => {
-                rebuild.stage = Stage::Whole;
-                self.rebuild_request(now, id, Export::End { backup }, out);
-                self.rebuilt(now, id, out);
-            }
-        }
-    }
-
-    /// Fetches no more. Until the leader drops its view, it gives no other: not to the next attempt, nor to a follower.
-    pub(crate) fn give_up_rebuild(&mut self, id: GroupId, out: &mut Effects<Node>) {
-        let rebuild = self.groups.get_mut(&id).and_then(|group| group.compared.rebuild.take());
-        let Some(rebuild) = rebuild else { return };
-        self.sweep.discard(rebuild.machine);
-        let own =
-            self.gateway.ops.iter().find(|(_, op)| op.owner == Owner::Rebuild(id, rebuild.backup));
-        own.map(|(number, _)| *number).and_then(|number| self.forget(number));
-        self.abandon((id, rebuild.backup), out);
-    }
-
-    /// Asks for the next chunk, if one is due, the engine has room for it, and `transfer-rate` allows it.
-    pub(crate) fn fetch_next(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let (limit, planted) = (self.cache_limit(), self.config.planted);
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let Some(rebuild) = &mut group.compared.rebuild else { return };
-        let is_behind = rebuild.machine.as_ref().is_some_and(|it| it.is_behind(limit));
-        if rebuild.stage != Stage::Taken || is_behind && !planted.is(Mutant::RebuildOutrunsEngine) {
-            return;
-        }
-        if self.must_wait(now, id, (REBUILD, 0, 0)) {
-            return;
-        }
-        let group = self.groups.get_mut(&id).expect("just seen");
-        let rebuild = group.compared.rebuild.as_mut().expect("just seen");
-        (rebuild.seq, rebuild.stage) = (rebuild.seq + 1, Stage::Asked);
-        let export = Export::Chunk { backup: rebuild.backup, seq: rebuild.seq };
-        self.rebuild_request(now, id, export, out);
-    }
-
-    /// Takes the fetched state over, once this replica's own log reaches it: what follows is applied from there.
-    pub(crate) fn rebuilt(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let Some(Rebuild { machine: Some(machine), stage: Stage::Whole, .. }) =
-            group.compared.rebuild.as_deref()
-        else {
-            return;
-        };
-        let (index, commit) = (machine.applied(), group.raft.commit_index());
-        if commit < index {
-            return; // Entries on their way: once they are committed here, it is tried again.
-        }
-        let Some(term) = group.raft.term_at(index) else {
-            return self.sweep.discard(group.compared.give_up()); // The log was cut meanwhile.
-        };
-        let rebuild = group.compared.rebuild.take().expect("just seen");
-        let rebuilt = rebuild.machine.expect("just seen");
-        self.sweep.discard([core::mem::replace(&mut group.machine, rebuilt)]);
-        self.sweep.unstage(group.staging.take());
-        group.applied_term = term;
-        let after = index + u64::from(self.config.planted.is(Mutant::RebuildSkipsEntry));
-        let later = |entry: &&raft::Entry| entry.index > after && entry.index <= commit;
-        group.queue = Queue::from(group.raft.entries().filter(later).cloned().collect::<Vec<_>>());
-        (group.paused, group.view) = (None, None);
-        group.reads.values_mut().for_each(|read| read.loading = None);
-        (group.compared.quarantined, group.compared.is_revised) = (false, false);
-        let keyspace = group.info.keyspace.name.clone();
-        Node::event(out, Event::Rebuilt { keyspace, index });
-        self.lose_track(Some(id));
-        self.weigh(id);
-        self.apply(now, id, out);
-        if id == CATALOG_GROUP {
-            self.catalog_changed(now, out);
-        }
-        self.snapshot_now(id, out);
-    }
-}
-
-impl Compared {
-    /// The state that a replica in quarantine will have.
-    pub(crate) fn machine_mut(&mut self) -> Option<&mut Machine> {
-        self.rebuild.as_mut().and_then(|rebuild| rebuild.machine.as_mut())
-    }
-
-    /// The same, to look at.
-    pub(crate) fn machine(&self) -> Option<&Machine> {
-        self.rebuild.as_ref().and_then(|rebuild| rebuild.machine.as_ref())
-    }
-
-    /// Fetches no more: what has come of that state.
-    pub(crate) fn give_up(&mut self) -> Option<Machine> {
-        self.rebuild.take()?.machine
-    }
 }
 
 impl Group {
+    /// As the leader: the sum that a majority has.
+    fn right_sum(&self) -> Option<u64> {
+        let (judges, sums) = (self.judges(), &self.compared.sums);
+        let has = |sum: &u64| judges.iter().filter(|it| sums.get(it) == Some(sum)).count();
+        sums.values().copied().find(|sum| has(sum) >= protocol::quorum::majority(judges.len()))
+    }
+
     /// What is known of a request that waits or has waited, if this replica is to be believed.
     pub(crate) fn waited(&self, session: &Session) -> Option<Outcome> {
         self.machine.waited(session).filter(|_| !self.is_quarantined())
@@ -480,18 +365,4 @@ impl Group {
     pub fn is_quarantined(&self) -> bool {
         self.compared.quarantined
     }
-}
-
-/// Whether the leader is reading the chunk from disk, or another has its view: it is to be asked again soon.
-fn is_put_off(outcome: &Outcome) -> bool {
-    let Outcome::Done(replies) = outcome else { return false };
-    matches!(replies.first(), Some(Reply::Error(text)) if text.starts_with("TRYAGAIN"))
-}
-
-/// The chunk in an answer, whether it was the last, and of which view.
-fn piece(reply: &Reply) -> Option<(&[u8], bool, Option<&Reply>)> {
-    let row = |name| reply.field(name);
-    let Some(Reply::Bulk(chunk)) = row("chunk") else { return None };
-    let last = row("last") == Some(&Reply::Int(1)) || row("keys") == Some(&Reply::Int(0));
-    Some((chunk, last, row("view")))
 }

@@ -15,6 +15,8 @@ const TIMEOUT_PAUSE: Duration = Duration::from_millis(5);
 const TICKS: usize = 256;
 /// Where each waits for its keys to be loaded, and requests behind them all.
 const TICKS_ON_DISK: usize = 8;
+/// And up to so many more for the keys that have come since the last: else writers would outrun them.
+const TICKS_TO_KEEP_UP: usize = 512;
 
 impl Node {
     /// Commits the time, unless a tick is on its way. If this replica no longer leads, the reads that wait
@@ -25,12 +27,16 @@ impl Node {
         }
         let keys = self.groups[&id].machine.keys();
         let most = if self.on_disk.contains(&id) { TICKS_ON_DISK } else { TICKS };
+        let expiring = keys.map_or(0, |it| it.db.expiring());
+        let come = self.groups[&id].expiring.map_or(0, |left| expiring.saturating_sub(left));
+        let most = most + (come / EXPIRE_PER_ENTRY).min(TICKS_TO_KEEP_UP);
         let time = self.groups[&id].machine.time().millis();
         let left_over = keys.map_or(0, |it| it.db.due_upto(time, most * EXPIRE_PER_ENTRY));
         let ticks = left_over.div_ceil(EXPIRE_PER_ENTRY).max(1);
         let body = Body { session: None, epoch: 0, operation: Operation::Tick };
         let proposed = self.propose(now, id, vec![body; ticks], out);
         let group = self.groups.get_mut(&id).expect("just seen");
+        group.expiring = (left_over > 0).then(|| expiring - left_over);
         match proposed {
             Ok(_) => group.tick = Some(group.raft.last_index()),
             Err(leader) => {
@@ -56,6 +62,9 @@ impl Node {
             Some(now.mono + wait.max(pause))
         });
         let deadline = waits.min();
+        if group.expiring.is_some() && !(is_left_over && group.raft.is_leading()) {
+            self.groups.get_mut(&id).expect("just seen").expiring = None;
+        }
         // An earlier deadline that still stands is kept: it only costs a look.
         match (self.timers.get(Timer::Expiry(id)), deadline) {
             (Some(before), Some(after)) if before <= after => {}

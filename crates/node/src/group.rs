@@ -79,6 +79,10 @@ pub struct Group {
     pub(crate) led_since: Instant,
     /// From when on it may ask the replica to lead that a move leaves the group to.
     pub(crate) asks_heir: Instant,
+    /// It takes no snapshot until it has written its own (`Node::sheds_transfers`).
+    pub(crate) is_shedding: bool,
+    /// How many keys with an expiry the last ticks were to leave, if any were overdue.
+    pub(crate) expiring: Option<usize>,
     /// The node that led last and was no witness, as far as this one knows.
     pub(crate) led_last: Option<NodeId>,
     pub(crate) elections: u64,
@@ -232,6 +236,8 @@ impl Group {
             told_full: false,
             led_since: Instant::default(),
             asks_heir: Instant::default(),
+            is_shedding: false,
+            expiring: None,
             led_last: None,
             elections: 0,
             snapshots: 0,

@@ -201,6 +201,14 @@ impl Node {
             }
             return;
         }
+        let decides = match &step {
+            Some(Step::Change { voters, .. }) => voters != group.raft.voters(),
+            other => matches!(other, Some(Step::HandOver(_))),
+        };
+        // From the first step on, so that the sums come while learners catch up.
+        if step.is_some() && !self.vet(now, id, it.epoch, out) && decides {
+            return;
+        }
         match step {
             None | Some(Step::Report) => {}
             Some(Step::Settle) => {

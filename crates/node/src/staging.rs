@@ -127,6 +127,8 @@ impl Node {
         out.persist(Record::Chunk { group: id, index: mark.index, seq, bytes });
         if complete {
             self.drive(now, id, Input::Request(raft::Request::Installed { mark }), out);
+        } else {
+            self.unpin(now, out); // This node may be applying nothing.
         }
     }
 

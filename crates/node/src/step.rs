@@ -28,6 +28,7 @@ impl Protocol for Node {
         if self.stopped {
             return;
         }
+        let now = self.steady(now);
         if self.steps == 0 {
             self.vouching.begin(now, self.identity.life, &self.config);
             self.face_damage(now, out);
@@ -51,6 +52,7 @@ impl Protocol for Node {
     }
 
     fn end_turn(&mut self, now: Now, out: &mut Effects<Node>) {
+        let now = self.steady(now);
         while !self.stopped {
             if self.admit_writes(now, out) {
                 self.follow_up(now, out);
@@ -119,6 +121,12 @@ impl Node {
         let expected = expected && !self.would_swamp(held, &message, out);
         let is_witness = held.info.is_witness();
         if !expected || is_witness && self.has_no_room(group, &mut message, out) {
+            return;
+        }
+        if let raft::Message::Chunk { seq: 0, term, mark, .. } = &message
+            && *term >= self.groups[&group].raft.term()
+            && self.sheds_transfers(now, group, mark.index, out)
+        {
             return;
         }
         if !self.unsealed(from, group, &message, out) {

@@ -21,7 +21,7 @@ impl Node {
     pub(crate) fn vacate(&mut self, now: Now, before: Position, out: &mut Effects<Node>) {
         let old = self.groups().filter(|(_, group)| group.oldest_record() < before);
         let old: Vec<GroupId> = old.map(|(id, _)| id).collect();
-        let mut writing = old.iter().filter(|id| is_writing(&self.groups[id])).count();
+        let mut writing = old.iter().filter(|id| self.groups[id].is_writing()).count();
         for id in old.iter().copied() {
             if writing < AT_ONCE && self.can_move_on(id) {
                 self.move_on(now, id, out);
@@ -46,6 +46,9 @@ impl Node {
     }
 }
 
-fn is_writing(group: &Group) -> bool {
-    group.view.as_ref().is_some_and(|view| matches!(view.purpose, Purpose::Write { .. }))
+impl Group {
+    /// Whether it is writing a snapshot into the log.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.view.as_ref().is_some_and(|view| matches!(view.purpose, Purpose::Write { .. }))
+    }
 }

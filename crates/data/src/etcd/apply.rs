@@ -1,9 +1,9 @@
 //! A request from its bytes to its reply: first every branch is chosen and every refusal found, then it is done.
 
 use super::message::{
-    DeleteRangeRequest, DeleteRangeResponse, KeyValue, PutRequest, PutResponse, RangeRequest,
-    RangeResponse, Request, RequestOp, Response, ResponseHeader, ResponseOp, TxnRequest,
-    TxnResponse,
+    CompareTarget, DeleteRangeRequest, DeleteRangeResponse, KeyValue, PutRequest, PutResponse,
+    RangeRequest, RangeResponse, Request, RequestOp, Response, ResponseHeader, ResponseOp,
+    SortTarget, TxnRequest, TxnResponse,
 };
 use super::range::{Found, Span, stored};
 use super::valid::{self, demand};
@@ -18,6 +18,8 @@ use wire::resp::{Args, Reply};
 const MAX_RESPONSE: usize = 32 << 20;
 /// The ranges of a request hold all keys once and so many more at most: meanwhile its replicas do nothing else.
 const SPARE_KEYS: usize = 100_000;
+/// In a strict entry, so many bytes of a key, or of a value that is compared, count as one key more.
+const LONG: usize = 4 << 10;
 
 /// ETCD_RO.
 pub(crate) fn read(view: &View<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -66,12 +68,12 @@ impl Choosing<'_, '_> {
     fn choose(&mut self, request: &Request) -> Result<(), Error> {
         let view = self.view;
         match request {
-            Request::Range(RangeRequest { key, range_end, revision, .. }) => {
+            Request::Range(range @ RangeRequest { key, range_end, revision, .. }) => {
                 // A write is making the next revision, and the state leaves the newest while it does.
                 let newest = view.cx().index.cast_signed() - i64::from(self.writes);
                 demand(*revision <= newest, Error::FUTURE)?;
                 demand(*revision <= 0 || *revision == newest && !self.writes, Error::COMPACTED)?;
-                self.pass(Span(key, range_end))
+                self.pass(Span(key, range_end), range.sort_target() == SortTarget::Value)
             }
             Request::Put(put) => {
                 demand(put.lease == 0, Error::NO_LEASE)?;
@@ -79,9 +81,11 @@ impl Choosing<'_, '_> {
                 demand(!(put.ignore_value || put.ignore_lease) || is_there(), Error::NOT_FOUND)?;
                 demand(put.value.len() <= view.max_value(), Error::TOO_LARGE)
             }
-            Request::DeleteRange(delete) => self.pass(Span(&delete.key, &delete.range_end)),
+            Request::DeleteRange(delete) => self.pass(Span(&delete.key, &delete.range_end), false),
             Request::Txn(txn) => {
-                txn.compare.iter().try_for_each(|it| self.pass(Span(&it.key, &it.range_end)))?;
+                txn.compare.iter().try_for_each(|it| {
+                    self.pass(Span(&it.key, &it.range_end), it.target() == CompareTarget::Value)
+                })?;
                 let succeeds = txn.succeeds(view);
                 self.branches.push_back(succeeds);
                 txn.branch(succeeds).try_for_each(|request| self.choose(request))
@@ -89,8 +93,14 @@ impl Choosing<'_, '_> {
         }
     }
 
-    fn pass(&mut self, span: Span<'_>) -> Result<(), Error> {
-        self.keys = self.keys.checked_sub(span.keys(self.view).count()).ok_or(Error::TOO_MANY)?;
+    fn pass(&mut self, span: Span<'_>, with_values: bool) -> Result<(), Error> {
+        let view = self.view;
+        for key in span.keys(view) {
+            let value = with_values.then(|| view.get(key)?.string().ok()).flatten();
+            let long = (key.len() + value.map_or(0, |it| it.len())) / LONG;
+            let cost = 1 + if view.is_strict() { long } else { 0 };
+            self.keys = self.keys.checked_sub(cost).ok_or(Error::TOO_MANY)?;
+        }
         Ok(())
     }
 }

@@ -189,3 +189,16 @@ fn any_bytes_under_any_of_the_commands_end_in_a_reply() {
     }
     assert!(done > 100, "only {done} were requests");
 }
+
+#[test]
+fn long_values_that_are_sorted_count_in_a_strict_entry() {
+    let mut store = Store::default();
+    for key in ["a", "b", "c", "d"] {
+        store.ask(put(key, &key.repeat(1 << 20))).unwrap();
+    }
+    let sorted = RangeRequest { sort_target: SortTarget::Value.into(), keys_only: true, ..all() };
+    let request = txn(("a", 1), &vec![Request::Range(sorted); 100], &[]);
+    assert!(store.ask(request.clone()).is_ok());
+    store.db.begin(true);
+    assert_eq!(store.ask(request), Err(Error::TOO_MANY.into()));
+}

@@ -179,9 +179,10 @@ impl Node {
         {
             return Some(Change::Cut { name: name.into(), cut: Cut::Cancel });
         }
-        // What such an owner keeps, nobody is shown.
-        let register = self.catalog().register();
-        it.open.retain(|node, _| register.get(*node).is_some() && !(clears && is_stuck));
+        // Who was struck out just now may still write the old way, to owners that have not heard of it.
+        let is_awaited = |node| is_between || self.catalog().register().get(node).is_some();
+        // What an owner keeps that is stuck, nobody is shown.
+        it.open.retain(|node, _| is_awaited(*node) && !(clears && is_stuck));
         // Each failure has made clients wait: the more there were, the longer they are left in peace.
         let rest = patience * 2 * it.failures;
         if way.stage == Handover::Ahead && now.mono < it.begun + rest {

@@ -306,7 +306,7 @@ impl Node {
     ) -> impl Fn(&Item) -> Result<Plan, Reply> {
         let member = &self.quorums.members[&group];
         let keyspace = &member.info.keyspace;
-        let off = self.clocks.off.filter(|_| is_lww(keyspace.contract.conflict.as_ref()));
+        let off = self.clocks.doubt().filter(|_| is_lww(keyspace.contract.conflict.as_ref()));
         let (name, least) = (&keyspace.name, least_acks(&keyspace.contract));
         let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
         let is_full = self.is_quorum_full(group);

@@ -169,6 +169,7 @@ pub(super) struct Step<'a> {
     pub(super) logged: &'a mut u64,
     pub(super) said: &'a mut VecDeque<(GroupId, Said)>,
     pub(super) parcels: &'a mut VecDeque<Parcel>,
+    pub(super) trusts_clock: bool,
 }
 
 impl Step<'_> {
@@ -182,6 +183,7 @@ impl Step<'_> {
     ) -> bool {
         match (core, word) {
             (Core::Versions(core), Word::Versions(input)) => {
+                core.trust_clock(self.trusts_clock);
                 self.step(core, input, &mut effects.versions.0, out)
             }
             (Core::Registers(core), Word::Registers(input)) => {

@@ -411,7 +411,7 @@ fn a_learner_that_is_silent_does_not_save_a_leader_that_is_wrong() {
     let mut trio = with_wrong_leader("1,2,3");
     trio.cut = Some(NodeId(4));
     trio.does(&["KEYSPACE MOVE default TO 1,2,4"]);
-    assert_eq!(trio.told(0, DIVERGED), 0, "too soon for this test");
+    assert_eq!(trio.group(0).raft.configuration().learners.len(), 1, "too soon for this test");
     trio.period();
     assert_eq!(trio.told(0, DIVERGED), 1);
 }
@@ -430,4 +430,28 @@ fn a_new_replica_does_not_decide_between_two_that_differ() {
     ]);
     trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
     trio.moved();
+}
+
+#[test]
+fn a_move_does_not_wait_for_the_period_to_learn_of_a_dispute() {
+    let mut trio = with_wrong_leader("1,2");
+    assert_eq!(trio.told(0, |event| matches!(event, Event::NoMajority { .. })), 0);
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.period();
+    assert_eq!(trio.group(0).raft.voters().len(), 2);
+}
+
+#[test]
+fn a_dispute_outlasts_lost_sums_and_its_leader() {
+    let mut trio = with_wrong_leader("1,2");
+    trio.period();
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.loses = |it| matches!(it, Content::Sum { .. });
+    (0..3).for_each(|_| trio.period());
+    assert_eq!(trio.group(0).raft.voters().len(), 2);
+    trio.restart_on(0, plant(1, Mutant::SkipCommand)(1), |disk, _| disk);
+    trio.period();
+    trio.loses = |_| false;
+    trio.period();
+    assert_eq!(trio.group(0).raft.voters().len(), 2);
 }

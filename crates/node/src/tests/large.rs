@@ -509,3 +509,37 @@ fn a_transfer_waits_for_its_view_however_long_that_takes() {
         assert_eq!(transfer(&trio) == Some(first), planted == Planted::NONE);
     }
 }
+
+#[test]
+fn transfers_that_are_given_up_do_not_fill_the_followers_disk() {
+    let mut trio = Trio::with(16 << 10, |n| Config { transfer_rate: 2_000, ..small(4096)(n) });
+    trio.sets(0, 1);
+    let leader = trio.led_by().expect("one leads");
+    let lagging = (leader + 1) % 3;
+    trio.cut = Some(NodeId(lagging as u64 + 1));
+    for key in 0..40 {
+        assert_eq!(trio.run(leader, 1, &[&format!("SET long{key} {}", "v".repeat(500))]), "+OK");
+    }
+    trio.writes_until(leader, 20, |_| false);
+    trio.cut = None;
+    trio.writes_until(leader, 100, |_| false);
+    assert!(!trio.received(lagging), "it was not outrun");
+    let node = trio.nodes[lagging].0.core();
+    let (logged, needed) = (node.logged, node.logged - node.census.oldest().expect("two").1);
+    assert!(needed < logged / 3, "{needed} of {logged} bytes");
+    trio.turns(30_000);
+    trio.agrees(lagging, leader);
+}
+
+#[test]
+fn writers_do_not_outrun_expiry_on_disk() {
+    let mut trio = Trio::with(1 << 20, |n| on_disk(config(n)));
+    trio.sets(0, 1);
+    let leader = trio.led_by().expect("one leads");
+    for round in 0..60 {
+        let sets: Vec<String> = (0..1_000).map(|key| format!("SET {round}.{key} v PX 1")).collect();
+        trio.run(leader, 1, &sets.iter().map(String::as_str).collect::<Vec<_>>());
+    }
+    let left = trio.group(leader).machine.keys().unwrap().db.expiring();
+    assert!(left < 15_000, "{left} of 60,000 keys");
+}

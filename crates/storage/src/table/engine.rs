@@ -63,7 +63,7 @@ impl<E: Into<redb::Error>> From<E> for EngineError {
 pub struct EngineConfig {
     /// How many bytes of each table's pages redb may keep in memory.
     pub page_bytes: usize,
-    /// Makes an encoded entry small: without its value. `None` if it cannot be read.
+    /// Makes an encoded entry small: without its value, so an outline is its own. `None` if it cannot be read.
     pub outline: fn(&[u8]) -> Option<Vec<u8>>,
     /// The bug a test plants, if any.
     pub planted: Planted,
@@ -206,6 +206,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
             let images = Some(self.open()?);
             self.held(table)?.view.as_mut().expect("just seen").images = images;
         }
+        let outline = self.config.outline;
         let Held { store, view } = self.held(table)?;
         let view = view.as_ref().filter(|view| view.is_exposed());
         let kept = view.and_then(|view| view.images.as_ref());
@@ -213,7 +214,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
         let mut stored = store.entries()?;
         for (key, entry) in entries {
             let place = place(hash_of(key), key);
-            stored.put(&place, entry.as_deref(), |before| match &mut keeping {
+            stored.put(&place, entry.as_deref(), outline, |before| match &mut keeping {
                 Some((view, images)) => view.keep(images, &place, before),
                 None => Ok(()),
             })?;
@@ -255,7 +256,7 @@ fn window(
 ) -> Result<Window, EngineError> {
     let (mut keys, mut last, mut bytes) = (Vec::new(), asked.from, 0);
     let from = asked.from.to_be_bytes();
-    for stored in entries.from(&from)? {
+    for stored in entries.from(&from, asked.values.is_some())? {
         let (at, value) = stored?;
         let hash = hash_at(at.value());
         let full = keys.len() >= asked.count || asked.values.is_some_and(|most| bytes > most);

@@ -50,3 +50,69 @@ fn one_that_trusts_its_clock_goes_on_leading() {
     let (_, wrong, leader) = jump(Planted::one(Mutant::TrustClock));
     assert_eq!(wrong, leader);
 }
+
+const DAY: i64 = 86_400_000_000;
+const KEYS: [&str; 2] = ["k", "last:k"];
+
+impl Cluster {
+    /// [`KEYS`] expire in an hour, one under Raft and one over quorums.
+    fn with_expiries() -> Cluster {
+        let mut cluster = Cluster::sloppy(WorldConfig::default());
+        let create =
+            "KEYSPACE CREATE last CONSISTENCY eventual REPLICATION quorum N=3 CONFLICT lww";
+        for line in [create, "SET k v EX 3600", "SET last:k v EX 3600"] {
+            assert_eq!(cluster.ask(NodeId(1), line), "+OK");
+        }
+        cluster.pass(Duration::from_secs(10));
+        cluster
+    }
+
+    fn shows_everywhere(&mut self, value: &str) {
+        for node in Vec::from_iter(self.world.ids()) {
+            assert_eq!(
+                KEYS.map(|key| self.ask(node, &format!("GET {key}"))),
+                [value; 2],
+                "at {node}"
+            );
+        }
+    }
+}
+
+#[test]
+fn one_clock_that_leaps_expires_nothing_and_does_not_stop_time() {
+    for restarts in [false, true] {
+        let mut cluster = Cluster::with_expiries();
+        for node in Vec::from_iter(cluster.world.ids()) {
+            if restarts {
+                cluster.world.apply(&Fault::Crash(node));
+                cluster.pass(Duration::from_secs(5));
+            }
+            cluster.world.apply(&Fault::ClockJump(node, DAY));
+            if restarts {
+                cluster.world.apply(&Fault::Restart(node));
+            } else {
+                assert_eq!(cluster.ask(node, "SET other 1"), "+OK");
+            }
+            cluster.pass(Duration::from_secs(20));
+            cluster.shows_everywhere("$1 v");
+            cluster.world.apply(&Fault::ClockJump(node, -DAY));
+            cluster.pass(Duration::from_secs(10));
+        }
+        for key in KEYS {
+            assert_eq!(cluster.ask(NodeId(1), &format!("SET {key} v PX 100")), "+OK");
+        }
+        cluster.pass(Duration::from_secs(1));
+        cluster.shows_everywhere("$-1");
+    }
+}
+
+#[test]
+fn a_leap_of_all_clocks_is_followed() {
+    let mut cluster = Cluster::with_expiries();
+    for node in Vec::from_iter(cluster.world.ids()) {
+        cluster.world.apply(&Fault::ClockJump(node, DAY));
+    }
+    cluster.pass(Duration::from_secs(10));
+    cluster.shows_everywhere("$-1");
+    assert_eq!(cluster.ask(NodeId(1), "SET last:k w"), "+OK");
+}

@@ -4,10 +4,15 @@
 //! where it is never shrinks. So large entries lie in a tree of their own, where each has a leaf to itself.
 //!
 //! Invariant: every place is in `all`; one that is in `large` too has no bytes there.
+//!
+//! A scan wants outlines only. Those of the largest entries are kept apart, or it would read the whole table.
 
 use super::EngineError;
 use crate::table::backend::BLOCK;
 use redb::{AccessGuard, ReadableTable, Table, TableDefinition, WriteTransaction};
+
+/// A longer entry has its outline kept.
+const OUTLINED: usize = 4 * BLOCK;
 
 /// Bytes in a page.
 type Found<'a> = AccessGuard<'a, &'static [u8]>;
@@ -15,27 +20,31 @@ type Found<'a> = AccessGuard<'a, &'static [u8]>;
 pub(super) struct Entries<'a> {
     all: Table<'a, &'static [u8], &'static [u8]>,
     large: Table<'a, &'static [u8], &'static [u8]>,
+    outlines: Table<'a, &'static [u8], &'static [u8]>,
 }
 
 impl Entries<'_> {
     pub(super) fn of(transaction: &WriteTransaction) -> Result<Entries<'_>, EngineError> {
         let open = |name| transaction.open_table(TableDefinition::new(name));
-        Ok(Entries { all: open("all")?, large: open("large")? })
+        Ok(Entries { all: open("all")?, large: open("large")?, outlines: open("outlines")? })
     }
 
     pub(super) fn get(&self, place: &[u8]) -> Result<Option<Found<'_>>, EngineError> {
         self.all.get(place)?.map(|found| self.whole(place, found)).transpose()
     }
 
-    /// Places and entries, in order, from this place on.
+    /// Places and entries, in order, from this place on. Unless `whole`, an entry may be its outline.
     pub(super) fn from(
         &self,
         place: &[u8],
+        whole: bool,
     ) -> Result<impl Iterator<Item = Result<(Found<'_>, Found<'_>), EngineError>>, EngineError>
     {
-        Ok(self.all.range::<&[u8]>(place..)?.map(|next| {
+        Ok(self.all.range::<&[u8]>(place..)?.map(move |next| {
             let (place, found) = next?;
-            let entry = self.whole(place.value(), found)?;
+            let may_have = !whole && found.value().is_empty();
+            let outline = if may_have { self.outlines.get(place.value())? } else { None };
+            let entry = outline.map_or_else(|| self.whole(place.value(), found), Ok)?;
             Ok((place, entry))
         }))
     }
@@ -50,6 +59,7 @@ impl Entries<'_> {
         &mut self,
         place: &[u8],
         entry: Option<&[u8]>,
+        outline: fn(&[u8]) -> Option<Vec<u8>>,
         keep: impl FnOnce(Option<&[u8]>) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
         let large = entry.filter(|entry| entry.len() > BLOCK);
@@ -64,6 +74,11 @@ impl Entries<'_> {
             (None, _) => None,
         };
         keep(was_large.as_ref().map(Found::value).or(before))?;
+        if let Some(outline) = large.filter(|entry| entry.len() > OUTLINED).and_then(outline) {
+            self.outlines.insert(place, &*outline)?;
+        } else if was_large.is_some() {
+            self.outlines.remove(place)?;
+        }
         // Leaves come in powers of two.
         let leaf = was_large.map_or(0, |it| it.value().len().next_power_of_two());
         if let Some(shrunk) = large.filter(|entry| entry.len() <= leaf / 2) {

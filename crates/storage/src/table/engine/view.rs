@@ -54,7 +54,7 @@ impl View {
         let Some(from) = self.next.take() else { return Ok(chunk) };
         let table = self.cleared.as_ref().unwrap_or(live).entries()?;
         let kept = self.images.as_ref().map(Store::images).transpose()?;
-        let mut entries = table.from(&from)?;
+        let mut entries = table.from(&from, true)?;
         let images = kept.as_ref().map(|kept| kept.range::<&[u8]>(from.as_slice()..));
         let mut images = images.transpose()?.into_iter().flatten();
         let (mut entry, mut image) = (entries.next().transpose()?, images.next().transpose()?);

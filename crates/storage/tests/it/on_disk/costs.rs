@@ -4,7 +4,7 @@ use super::{ID, config};
 use core::ops::Range;
 use sim::SimDisk;
 use stdx::Planted;
-use storage::{Answer, Ask, Disk, DiskError, Engine, EngineConfig, Needs, Ticket};
+use storage::{Answer, Ask, Disk, DiskError, Engine, EngineConfig, Needs, Stretch, Ticket};
 
 struct Counted {
     disk: SimDisk,
@@ -42,7 +42,8 @@ impl Disk for Counted {
 
 /// An engine without memory, so that all shows, with the keys below `keys`.
 fn filled(keys: u32, bytes: usize) -> Engine<Counted> {
-    let config = EngineConfig { page_bytes: 0, ..config(Planted::NONE) };
+    let outline = |entry: &[u8]| Some(entry.iter().take(1).copied().collect());
+    let config = EngineConfig { page_bytes: 0, outline, ..config(Planted::NONE) };
     let disk = Counted { disk: SimDisk::new(), read: 0, written: 0 };
     let mut engine = Engine::new(disk, config).unwrap();
     write(&mut engine, keys, bytes);
@@ -132,5 +133,20 @@ fn a_table_goes_without_being_read_or_written() {
         spent(&engine);
         engine.carry_out(end).unwrap();
         assert_eq!(spent(&engine), (0, 0));
+    }
+}
+
+#[test]
+fn a_scan_reads_no_large_values_and_shows_the_newest_outlines() {
+    let mut engine = filled(0, 0);
+    for (fill, bytes) in [(1, 200_000), (2, 200_000), (3, 5_000), (4, 9)] {
+        let entries = (0..20).map(|key| (vec![key], Some(vec![fill; bytes]))).collect();
+        engine.carry_out(Ask::Write { table: ID, batch: 1, entries }).unwrap();
+        spent(&engine);
+        let needs = Needs { keys: Vec::new(), stretches: vec![Stretch::outlines(0, 20)] };
+        let load = Ask::Load { table: ID, ticket: Ticket(1), needs, ahead: Vec::new() };
+        let Ok(Some(Answer::Loaded { windows, .. })) = engine.carry_out(load) else { panic!() };
+        assert_eq!(windows[0].keys.iter().filter(|(_, shown)| *shown == [fill]).count(), 20);
+        assert!(spent(&engine).0 < 200, "of {bytes} bytes");
     }
 }
