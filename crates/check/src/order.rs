@@ -6,7 +6,7 @@
 //!
 //! | file | what |
 //! | --- | --- |
-//! | `parts` | parts that share no key |
+//! | `parts` | parts that share no key; whether their orders make one |
 //! | `compile`, `settle` | transactions into steps; which of unknown outcome happened, which cannot matter |
 //! | `impossible` | values from nowhere, lists that disagree: no search needed |
 //! | `board`, `undo` | all objects in a state that is changed and taken back |
@@ -38,6 +38,7 @@ use crate::txn::Transactions;
 use crate::{Budget, Judgement, Level, Witness};
 use board::Board;
 use compile::compile;
+use parts::Ordered;
 use plan::Plan;
 use shrink::Shrinker;
 
@@ -66,11 +67,32 @@ pub fn judge(history: &Transactions, level: Level, budget: &mut Budget) -> Judge
             "the transaction of line {line} touches several keys: strict-serializable speaks of those"
         ));
     }
-    let parts = parts::parts(history, precedence);
-    let of: usize = parts.iter().map(Vec::len).sum();
-    let (mut done, mut unknown) = (0, None);
+    let (mut parts, mut ordered) = (parts::parts(history, precedence), Vec::new());
+    loop {
+        let found = judge_parts(history, parts, (level, precedence), &mut ordered, budget);
+        if found != Judgement::Holds || precedence != Precedence::RealTime || ordered.len() < 2 {
+            return found;
+        }
+        parts = parts::tangled(history, &mut ordered);
+        if parts.is_empty() {
+            return found;
+        }
+    }
+}
+
+/// Judges each by itself, and adds those that hold to `ordered`.
+fn judge_parts(
+    history: &Transactions,
+    parts: Vec<Vec<usize>>,
+    (level, precedence): (Level, Precedence),
+    ordered: &mut Vec<Ordered>,
+    budget: &mut Budget,
+) -> Judgement {
+    let mut done: usize = ordered.iter().map(|it| it.part.len()).sum();
+    let of = done + parts.iter().map(Vec::len).sum::<usize>();
+    let mut unknown = None;
     let mut since = 0;
-    for part in &parts {
+    for part in parts {
         since += part.len();
         if since >= GLANCE {
             since = 0;
@@ -80,9 +102,10 @@ pub fn judge(history: &Transactions, level: Level, budget: &mut Budget) -> Judge
             }
         }
         let key = || history.key_name(history.ops(part[0])[0].key());
-        let why = match judge_part(history, part, level, precedence, budget) {
-            Part::Holds => {
+        let why = match judge_part(history, &part, level, precedence, budget) {
+            Part::Holds(order) => {
                 done += part.len();
+                ordered.push(Ordered { part, order });
                 continue;
             }
             Part::Fails(witness) => return Judgement::Fails(witness),
@@ -115,7 +138,8 @@ fn one_key(history: &Transactions, number: usize) -> bool {
 }
 
 enum Part {
-    Holds,
+    /// In this order.
+    Holds(Vec<usize>),
     /// There is an order, but what somebody saw whose outcome is unknown was not held against it.
     Loose,
     Fails(Box<Witness>),
@@ -145,7 +169,10 @@ fn judge_part(
         stricter = compiled
             .map(|compiled| Search::new(compiled.board, Precedence::RealTime, compiled.spans));
     }
-    let holds = || if compiled.loose { Part::Loose } else { Part::Holds };
+    let holds = |items: Vec<usize>| match compiled.loose {
+        true => Part::Loose,
+        false => Part::Holds(items.into_iter().map(|item| compiled.numbers[item]).collect()),
+    };
     let plan = plan::plan(&compiled.board, &compiled.spans, precedence);
     let mut search = Search::new(compiled.board, precedence, compiled.spans);
     let fails = |shrinker: &Shrinker<'_>, numbers: Vec<usize>, budget: &Budget| {
@@ -168,14 +195,14 @@ fn judge_part(
     loop {
         if let Some(search) = &mut stricter {
             match slice(search, patience, budget) {
-                (Found::Order(_), _) => return holds(),
+                (Found::Order(items), _) => return holds(items),
                 (Found::Nothing { .. }, _) => stricter = None,
                 (Found::GaveUp { .. }, _) => {}
             }
         }
         let (found, given_up) = slice(&mut search, patience, budget);
         let (stuck, certain) = match found {
-            Found::Order(_) => return holds(),
+            Found::Order(items) => return holds(items),
             Found::Nothing { stuck } => (compiled.numbers[stuck], true),
             Found::GaveUp { furthest } => (compiled.numbers[furthest], false),
         };

@@ -146,6 +146,10 @@ impl Reader<'_> {
         let told = event.value.filter(|value| !value.is_nil());
         let seen = match (told, &mut call.ops[..]) {
             _ if is_txn(event) => self.ops(event, true)?,
+            (None, [Op::ReadList { elements, .. } | Op::ReadSet { elements, .. }]) => {
+                *elements = event.value.map_or(Ok(None), |nil| self.list(nil, false, false))?;
+                return Ok(());
+            }
             (None, [one]) => {
                 let nothing = if event.value.is_some() { self.nothing(false) } else { None };
                 silent(one, nothing);

@@ -98,7 +98,7 @@ pub(super) fn changes_nothing(command: &kv::Command, reply: Option<&kv::Reply>) 
         Command::Get | Command::Exists => true,
         Command::SetNx(_) | Command::SetXx(_) => reply == Some(&Reply::Value(None)),
         Command::Del => reply == Some(&Reply::Int(0)),
-        Command::Incr(by) => *by == 0 && reply.is_none() || reply == Some(&Reply::Refused),
+        Command::Incr(_) => reply == Some(&Reply::Refused),
         Command::Set(_) | Command::GetSet(_) | Command::Append(_) => false,
     }
 }

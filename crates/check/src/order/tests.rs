@@ -182,3 +182,81 @@ fn the_budget_is_asked_between_parts() {
     let Judgement::Unknown(why) = found else { panic!("{found:?}") };
     assert!(why.ends_with("of 5000 transactions are in order; the time was up"), "{why}");
 }
+
+fn read(lines: &str) -> Transactions {
+    crate::format::read(lines.as_bytes(), &Default::default()).expect("a history").history
+}
+
+#[test]
+fn a_process_keeps_its_order_across_keys_where_its_times_touch() {
+    let history = read(
+        r#"{"process":1,"invoked":0,"returned":1,"op":["incr","x",1],"ok":1}
+           {"process":2,"invoked":0,"returned":1,"op":["incr","y",1],"ok":1}
+           {"process":1,"invoked":1,"returned":2,"op":["get","y"],"ok":[null]}
+           {"process":2,"invoked":1,"returned":2,"op":["get","x"],"ok":[null]}"#,
+    );
+    let found = LEVELS.map(|level| against_the_twin(&history, level, 0));
+    assert_eq!(found, [false, false, false, true].map(Some));
+}
+
+/// Registers whose clients never pause, each operation taking up to `longest`.
+fn restless(processes: u64, keys: usize, longest: u64) -> Transactions {
+    let (mut prng, mut calls) = (Prng::new(1), Vec::new());
+    for process in 0..processes {
+        let mut from = 0;
+        for _ in 0..20_000 / processes {
+            let to = from + prng.range(1, longest);
+            calls.push((prng.range(from * 99 + 1, to * 99), process, from, to));
+            from = to;
+        }
+    }
+    calls.sort_unstable();
+    let mut held = vec!["null".to_string(); keys];
+    let lines = calls.iter().enumerate().map(|(value, (_, process, from, to))| {
+        let key = prng.index(keys);
+        let what = if prng.chance(1, 2) {
+            held[key] = format!(r#""{value}""#);
+            format!(r#"["set","k{key}","{value}"],"ok":"done""#)
+        } else {
+            format!(r#"["get","k{key}"],"ok":[{}]"#, held[key])
+        };
+        format!(r#"{{"process":{process},"invoked":{from},"returned":{to},"op":{what}}}"#)
+    });
+    read(&lines.collect::<Vec<_>>().join("\n"))
+}
+
+#[test]
+fn times_that_touch_cost_few_steps() {
+    for (processes, keys, longest) in [(50, 8, 1_000), (50, 8, 10), (50, 100, 3)] {
+        let history = restless(processes, keys, longest);
+        let mut budget = Budget { steps: 40_000, ..Budget::default() };
+        assert_eq!(judge(&history, Level::Linearizable, &mut budget), Judgement::Holds);
+    }
+}
+
+#[test]
+fn orders_of_keys_make_one_exactly_if_the_twin_finds_one() {
+    for seed in 0..3_000 {
+        let mut prng = Prng::new(seed);
+        let line = |nth: u64| {
+            let (process, from, key) = (nth % 3, nth / 3, prng.below(3));
+            let what = match prng.below(4) + 2 * from {
+                0..=2 => format!(r#"["set","k{key}","1"],"ok":"done""#),
+                3 => format!(r#"["get","k{key}"],"ok":["1"]"#),
+                _ => format!(r#"["get","k{key}"],"ok":[null]"#),
+            };
+            format!(r#"{{"process":{process},"invoked":{from},"returned":1,"op":{what}}}"#)
+        };
+        let history = read(&(0..6).map(line).collect::<Vec<_>>().join("\n"));
+        against_the_twin(&history, Level::Linearizable, seed);
+    }
+}
+
+#[test]
+fn to_add_nothing_may_have_made_the_key() {
+    let history = read(
+        r#"{"process":1,"invoked":0,"op":["incr","x",0],"unknown":true}
+           {"process":2,"invoked":1,"returned":2,"op":["get","x"],"ok":["0"]}"#,
+    );
+    assert_eq!(against_the_twin(&history, Level::Linearizable, 0), Some(true));
+}

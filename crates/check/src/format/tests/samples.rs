@@ -151,6 +151,17 @@ fn nil_means_what_the_source_means_or_what_is_asked() {
 }
 
 #[test]
+fn a_set_or_list_that_is_absent_is_empty() {
+    let text = "{:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value nil}";
+    for object in [Some(Object::Set), Some(Object::List)] {
+        let read = |text, nil| shown(text, Options { nil, object, ..Options::default() });
+        let empty = text.replace("nil", "[]");
+        assert_eq!(read(text, Some(NilRead::Absent)), read(&empty, None));
+        assert_ne!(read(text, None), read(&empty, None));
+    }
+}
+
+#[test]
 fn a_failed_swap_means_what_the_source_means_or_what_is_asked() {
     let jepsen = "{:process 0 :type :invoke :f :cas :value [1 2]}\n\
                   {:process 0 :type :fail :f :cas :value [1 2]}";
