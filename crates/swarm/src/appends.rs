@@ -21,18 +21,10 @@ pub(crate) struct Place {
 impl Seen {
     /// What is wrong with a history of single APPENDs of unique tokens and GETs, if anything.
     pub(crate) fn appends(&self) -> Result<(), (String, Vec<usize>)> {
-        let mut longest: BTreeMap<&Key, &[u8]> = BTreeMap::new();
-        for op in &self.history.operations {
-            if let ([Part { key, .. }], Outcome::Ok(answers)) = (op.op.as_slice(), &op.outcome)
-                && let [Answer::Value(Some(value))] = answers.as_slice()
-                && longest.get(key).is_none_or(|best| best.len() < value.len())
-            {
-                longest.insert(key, value);
-            }
-        }
-        // By key and token: where it stands, each time it does.
+        let longest = self.longest();
+        // By key and token: where it stands, each time it does, until its APPEND claims it.
         let mut stands: BTreeMap<(&Key, &[u8]), Vec<usize>> = BTreeMap::new();
-        for (key, whole) in &longest {
+        for (key, (whole, _)) in &longest {
             let mut at = 0;
             for token in whole.split_inclusive(|byte| *byte == b' ') {
                 stands.entry((key, token)).or_default().push(at);
@@ -44,13 +36,16 @@ impl Seen {
             let [part] = op.op.as_slice() else {
                 return Err(("not one command on one key".into(), vec![number]));
             };
-            let whole = longest.get(&part.key).copied().unwrap_or_default();
+            let (whole, _) = longest.get(&part.key).copied().unwrap_or_default();
             let fail = |what: &str| {
                 let text = format!("operation {number}, {}: {what}", describe::operation(op));
                 Err((text, vec![number]))
             };
             let place = match (&part.command, &op.outcome) {
                 (Command::Get, Outcome::Ok(answers)) => match answers.as_slice() {
+                    [Answer::Value(Some(value))] if !value.ends_with(b" ") => {
+                        return fail("read a part of a token");
+                    }
                     [Answer::Value(Some(value))] if whole.starts_with(value) => {
                         Some((value.len(), value.len()))
                     }
@@ -59,7 +54,7 @@ impl Seen {
                 },
                 (Command::Get, _) => None,
                 (Command::Append(token), outcome) => {
-                    let found = stands.get(&(&part.key, &token[..])).map_or(&[][..], Vec::as_slice);
+                    let found = stands.remove(&(&part.key, &token[..])).unwrap_or_default();
                     let first = found.first().map(|from| (*from, from + token.len()));
                     if found.len() > 1 {
                         return fail("was appended twice");
@@ -88,7 +83,25 @@ impl Seen {
                 places.entry(&part.key).or_default().push(place);
             }
         }
+        if let Some((key, token)) = stands.keys().next() {
+            let (number, token) = (longest[key].1, token.escape_ascii());
+            return Err((format!("operation {number} read `{token}` from nowhere"), vec![number]));
+        }
         places.into_values().try_for_each(in_time)
+    }
+
+    /// By key, the longest value read and the operation that did so.
+    fn longest(&self) -> BTreeMap<&Key, (&[u8], usize)> {
+        let mut longest: BTreeMap<&Key, (&[u8], usize)> = BTreeMap::new();
+        for (number, op) in self.history.operations.iter().enumerate() {
+            if let ([Part { key, .. }], Outcome::Ok(answers)) = (op.op.as_slice(), &op.outcome)
+                && let [Answer::Value(Some(value))] = answers.as_slice()
+                && longest.get(key).is_none_or(|(best, _)| best.len() < value.len())
+            {
+                longest.insert(key, (value, number));
+            }
+        }
+        longest
     }
 }
 

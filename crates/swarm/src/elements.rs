@@ -12,10 +12,11 @@ use wire::resp::Args;
 
 /// The keys of this workload: one of each type.
 pub(crate) const KEYS: [&str; 4] = ["hash", "set", "sorted", "list"];
+const FIELDS: [&[u8]; 3] = [b"a", b"b", b"c"];
 
 impl Source {
     fn field(&mut self) -> &'static [u8] {
-        self.prng.pick::<&[u8]>(&[b"a", b"b", b"c"])
+        self.prng.pick::<&[u8]>(&FIELDS)
     }
 
     /// An element that no other push has.
@@ -48,22 +49,29 @@ impl Source {
         }
     }
 
-    /// What shows at the end that the cluster takes writes, or, `reading`, what it holds.
-    pub(crate) fn last_of_collection(&mut self, name: &[u8], reading: bool) -> Args {
-        match (name, reading) {
-            (b"hash", true) => args(&[b"HGET", name, b"a"]),
-            (b"set", true) => args(&[b"SISMEMBER", name, b"a"]),
-            (b"sorted", true) => args(&[b"ZSCORE", name, b"a"]),
-            (_, true) => args(&[b"LRANGE", name, b"0", b"-1"]),
-            (b"list", false) => args(&[b"RPUSH", name, self.element().as_bytes()]),
-            (b"set", false) => args(&[b"SADD", name, b"a"]),
-            (b"sorted", false) => {
+    /// What shows at the end that the cluster takes writes.
+    pub(crate) fn last_of_collection(&mut self, name: &[u8]) -> Args {
+        match name {
+            b"list" => args(&[b"RPUSH", name, self.element().as_bytes()]),
+            b"set" => args(&[b"SADD", name, b"a"]),
+            b"sorted" => {
                 let score = self.prng.range(1, 1 << 40).to_string();
                 args(&[b"ZADD", name, score.as_bytes(), b"a"])
             }
-            (_, false) => args(&[b"HSET", name, b"a", &self.value()]),
+            _ => args(&[b"HSET", name, b"a", &self.value()]),
         }
     }
+}
+
+/// What shows all that a collection holds.
+pub(crate) fn reads(name: &[u8]) -> Vec<Args> {
+    let verb: &[u8] = match name {
+        b"hash" => b"HGET",
+        b"set" => b"SISMEMBER",
+        b"sorted" => b"ZSCORE",
+        _ => return vec![args(&[b"LRANGE", name, b"0", b"-1"])],
+    };
+    FIELDS.map(|field| args(&[verb, name, field])).into()
 }
 
 /// What the command means to the model, if it is one of these; `key` is the collection as the model knows it.

@@ -201,6 +201,9 @@ impl Run<'_> {
                 let result = executed(parts, reply)?;
                 let aborted = matches!(reply, Reply::Null | Reply::NullArray);
                 self.counters.add("transactions aborted", u64::from(aborted));
+                let held =
+                    matches!((&parts[0].command, &result), (Command::Guard(_), Outcome::Ok(_)));
+                self.counters.add("watched transactions executed", u64::from(held));
                 result
             }
         };

@@ -42,7 +42,7 @@ impl Seen {
         let without_search = match workload {
             Workload::Append => Some(self.appends()),
             Workload::Counters => self.additions(steps),
-            _ => None,
+            _ => self.overlooked().map(Err),
         };
         match without_search {
             Some(Ok(())) => return Verdict::Ok.into(),
@@ -82,6 +82,29 @@ impl Seen {
                 Finding { verdict: Verdict::Unsafe(text), guilty }
             }
         }
+    }
+
+    /// A transaction that was executed although its key was changed wholly between the watched GET and EXEC. The
+    /// model compares values, and so misses a key that came and went.
+    fn overlooked(&self) -> Option<(String, Vec<usize>)> {
+        let all = &self.history.operations;
+        all.iter().enumerate().find_map(|(number, exec)| {
+            let ([Part { key, command: Command::Guard(_) }, ..], Outcome::Ok(_)) =
+                (&exec.op[..], &exec.outcome)
+            else {
+                return None;
+            };
+            let get = [Part { key: key.clone(), command: Command::Get }];
+            let read =
+                all[..number].iter().rposition(|op| op.process == exec.process && op.op == get)?;
+            let since = all[read].returned?;
+            let between = |op: &Operation| {
+                since < op.invoked && op.returned.is_some_and(|at| at < exec.invoked)
+            };
+            let write = (read..number).find(|at| between(&all[*at]) && changed(&all[*at], key))?;
+            let text = format!("the WATCH of operation {number} has missed operation {write}");
+            Some((text, vec![read, write, number]))
+        })
     }
 
     /// The operations on the keys of these.
@@ -240,6 +263,19 @@ impl Seen {
             history.returned(gone, most, Outcome::Ok(vec![Answer::Done]));
         }
     }
+}
+
+/// Whether its answer says that an operation has set or removed a key.
+fn changed(op: &Operation, key: &Key) -> bool {
+    let Outcome::Ok(answers) = &op.outcome else { return false };
+    op.op.iter().zip(answers).filter(|(part, _)| part.key == *key).any(|(part, answer)| match part
+        .command
+    {
+        Command::Set(_) | Command::GetSet(_) => true,
+        Command::SetNx(_) | Command::GetDel => *answer != Answer::Value(None),
+        Command::Del => *answer != Answer::Int(0),
+        _ => false,
+    })
 }
 
 #[cfg(test)]

@@ -155,11 +155,12 @@ impl Run<'_> {
                 // Each is read before it is written, or the probe would hide what was lost.
                 let mut agenda = Vec::new();
                 for name in keys(workload, db).iter().map(|name| name.as_bytes()) {
-                    agenda.extend([source.last_read(name), source.last_write(name)]);
-                    agenda.push(source.last_read(name));
+                    agenda.extend(source.last_reads(name));
+                    agenda.push(source.last_write(name));
+                    agenda.extend(source.last_reads(name));
                 }
                 if id == nodes[0] {
-                    agenda.extend(self.other_keys().iter().map(|name| source.last_read(name)));
+                    agenda.extend(self.other_keys().iter().flat_map(|it| source.last_reads(it)));
                 }
                 let probe = Probe { home: id, db, source, agenda, refused: false };
                 self.clients[client].probe = Some(probe);

@@ -61,7 +61,7 @@ impl fmt::Display for Verdict {
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 /// What a campaign must have met at least once (architecture.md section 6).
-pub const REQUIRED: [&str; 23] = [
+pub const REQUIRED: [&str; 24] = [
     "elections",
     "leader changes under load",
     "uncommitted entries truncated",
@@ -85,6 +85,7 @@ pub const REQUIRED: [&str; 23] = [
     "starts that crashed",
     "links that stay cut",
     "detours taken",
+    "watched transactions executed",
 ];
 
 impl Counters {

@@ -158,10 +158,10 @@ impl Source {
     }
 
     /// What each client reads at the end.
-    pub(crate) fn last_read(&mut self, name: &[u8]) -> Args {
+    pub(crate) fn last_reads(&self, name: &[u8]) -> Vec<Args> {
         match self.workload {
-            Workload::Collections => self.last_of_collection(name, true),
-            _ => args(&[b"GET", name]),
+            Workload::Collections => elements::reads(name),
+            _ => vec![args(&[b"GET", name])],
         }
     }
 
@@ -169,7 +169,7 @@ impl Source {
     pub(crate) fn last_write(&mut self, name: &[u8]) -> Args {
         match self.workload {
             Workload::Counters => args(&[b"INCRBY", name, b"1"]),
-            Workload::Collections => self.last_of_collection(name, false),
+            Workload::Collections => self.last_of_collection(name),
             Workload::Append => {
                 // Unique as all tokens are: sent again after a lost answer, it is another command.
                 self.next += 1;

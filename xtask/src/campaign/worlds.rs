@@ -95,7 +95,11 @@ impl Worlds {
             Worlds::Witnesses => {
                 [&REQUIRED[..], &MEMBERS, &["elections won by a witness"]].concat()
             }
-            Worlds::Large => [&REQUIRED[..], &["damaged messages dropped"]].concat(),
+            Worlds::Large => {
+                // Its workloads have none.
+                let all = REQUIRED.into_iter().chain(["damaged messages dropped"]);
+                all.filter(|name| *name != "watched transactions executed").collect()
+            }
             Worlds::Rebuilds => [&REQUIRED[..], &MEMBERS, &["replicas rebuilt"]].concat(),
             Worlds::Rot => {
                 [&MEMBERS[..], &["logs damaged", "nodes repaired", "snapshots installed"]].concat()

@@ -13,6 +13,12 @@ impl Seen {
         self
     }
 
+    /// The last command is another client's.
+    fn by(mut self, client: u64) -> Seen {
+        self.history.operations.last_mut().unwrap().process = client;
+        self
+    }
+
     fn passes(&self, workload: Workload) -> bool {
         self.judge(workload, Duration::from_millis(2), 100_000).verdict.is_ok()
     }
@@ -91,4 +97,44 @@ fn an_operation_of_a_pipeline_is_not_put_off_for_its_like() {
         .then(Command::Get, (10, 11), Answer::Value(None));
     seen.history.operations[3].process = 2;
     assert!(seen.passes(Workload::Registers));
+}
+
+#[test]
+fn a_value_is_whole_tokens_that_were_appended() {
+    let read = |first: &str, last: &str| {
+        Seen::default()
+            .then(Command::Get, (0, 5), Answer::Value(Some(value(first))))
+            .by(2)
+            .then(Command::Append(value("ab ")), (0, 5), Answer::Int(3))
+            .then(Command::Get, (6, 7), Answer::Value(Some(value(last))))
+            .passes(Workload::Append)
+    };
+    assert!(read("ab ", "ab "));
+    assert_eq!([read("a", "ab "), read("", "ab "), read("ab ", "ab c ")], [false; 3]);
+}
+
+#[test]
+fn watch_notices_a_key_that_came_and_went() {
+    let executed = |at: u64| {
+        Seen::default()
+            .then(Command::Get, (0, 1), Answer::Value(None))
+            .then(Command::Set(value("v")), (2, 3), Answer::Done)
+            .by(2)
+            .then(Command::Del, (4, 5), Answer::Int(1))
+            .by(2)
+            .then(Command::Guard(None), (at, 7), Answer::Done)
+            .passes(Workload::Transactions)
+    };
+    assert_eq!([3, 4, 6].map(executed), [true, false, false]);
+}
+
+#[test]
+fn the_last_reads_leave_out_no_element() {
+    let (workload, prng) = (Workload::Collections, stdx::Prng::new(0));
+    let mut source = crate::workload::Source { workload, prng, client: 1, next: 0, padding: 0 };
+    for name in crate::elements::KEYS.map(str::as_bytes) {
+        let key = |args| crate::elements::operation(&args, &name.into()).unwrap().key;
+        let touched: BTreeSet<Key> = (0..100).map(|_| key(source.of_collection(name))).collect();
+        assert_eq!(touched, source.last_reads(name).into_iter().map(key).collect());
+    }
 }
