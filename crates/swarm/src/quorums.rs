@@ -5,18 +5,25 @@
 //! | --- | --- |
 //! | `cluster` | five whole nodes, and one client at each |
 //! | `versions` | REPLICATION quorum: replicas converge, nothing acknowledged is lost, nothing rises from the dead |
+//! | `books` | what was written there, and what a read may show after it |
 //! | `registers` | one value for each key: is what the clients saw linearizable? |
 //! | `cuts` | either, while partitions are split, merged and given names |
 
+mod books;
 mod cluster;
 mod cuts;
 mod registers;
+#[cfg(test)]
+mod tests;
 mod versions;
 
+pub use books::Books;
 pub use cluster::{Cluster, NODES, Nodes};
 pub use registers::{History, record, registers};
 
+use crate::client::{Refusal, refusal};
 use crate::run::{catching, words};
+use check::Outcome;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use stdx::Planted;
@@ -44,6 +51,14 @@ pub fn covers(counts: &Counts) -> bool {
 
 fn says_something([all, answered, overlapping]: [u64; 3]) -> bool {
     all >= 200 && overlapping * 3 >= all && answered * 2 >= all
+}
+
+/// What a reply means that is not the one hoped for: it must be an error, which is held to its word.
+fn error<R>(text: &str) -> Result<Outcome<R>, String> {
+    let text = text.strip_prefix('-').ok_or_else(|| format!("a reply of no known kind: {text}"))?;
+    // Only quorums may be behind.
+    let refused = text.starts_with("BEHIND ") || refusal(text)? != Refusal::Unknown;
+    Ok(if refused { Outcome::Failed } else { Outcome::Unknown })
 }
 
 /// A run goes on until it says something, but no longer than so many times as long as most.

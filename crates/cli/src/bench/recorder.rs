@@ -248,11 +248,12 @@ fn words(op: &KvOp) -> Vec<Vec<u8>> {
 
 /// Errors that say the command was not executed: those of Redis, and Atoll's own (docs/compatibility.md).
 /// Whatever else a server says leaves the outcome unknown.
-const REFUSALS: [&str; 14] = [
+const REFUSALS: [&str; 15] = [
     "ERR",
     "WRONGTYPE",
     "CLUSTERDOWN",
     "TRYAGAIN",
+    "BEHIND",
     "LOADING",
     "READONLY",
     "MOVED",

@@ -3,7 +3,7 @@
 
 use super::cluster::{Cluster, NODES};
 use super::cuts::Cutter;
-use super::{Counts, PATIENCE, says_something};
+use super::{Counts, PATIENCE, error, says_something};
 use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, Key, Model, Outcome, Verdict, linearizable};
@@ -46,23 +46,33 @@ impl Model for Pipelined {
 }
 
 /// What came back. What a node that went down was asked may have been done.
-fn outcome(text: Option<&str>) -> Outcome<Reply> {
-    let words: Vec<&str> = text.unwrap_or_default().split(' ').collect();
-    match words[..] {
+pub(super) fn outcome(text: Option<&str>) -> Result<Outcome<Reply>, String> {
+    let Some(text) = text else { return Ok(Outcome::Unknown) };
+    Ok(match text.split(' ').collect::<Vec<_>>()[..] {
         ["+OK"] => Outcome::Ok(Reply::Done),
         ["$-1"] => Outcome::Ok(Reply::Value(None)),
-        [length, value] if length.starts_with('$') => {
+        [length, value] if length == format!("${}", value.len()) => {
             Outcome::Ok(Reply::Value(Some(Bytes::from(value.as_bytes()))))
         }
-        ["-CLUSTERDOWN", ..] => Outcome::Failed,
-        _ => Outcome::Unknown,
+        _ => error(text)?,
+    })
+}
+
+/// Notes what has come back since the last time.
+fn hear(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), String> {
+    for answer in std::mem::take(&mut cluster.answers) {
+        match outcome(answer.text.as_deref())? {
+            Outcome::Unknown => {}
+            known => history.returned(answer.waits, answer.at.0, known),
+        }
     }
+    Ok(())
 }
 
 /// Clients of a keyspace `r`, which `create` declares, under the faults of a seed.
 pub fn record(seed: u64, faults: bool, create: &str, planted: Planted) -> History {
     let mut cluster: Cluster<usize> = Cluster::new(seed, faults, create, planted);
-    clients(&mut cluster, (faults, 1), &mut None, &mut None)
+    clients(&mut cluster, (faults, 1), &mut None, &mut None).expect("replies that make sense")
 }
 
 /// An operator who has the keys moved, and what came of it.
@@ -105,7 +115,7 @@ fn clients(
     (faults, depth): (bool, u64),
     operator: &mut Option<Operator>,
     cutter: &mut Option<Cutter>,
-) -> History {
+) -> Result<History, String> {
     let rounds = if cutter.is_some() { 2_000 } else { 720 };
     let mut history = History::new();
     let says = |history: &History| {
@@ -118,12 +128,7 @@ fn clients(
         let pause = cluster.prng.range(1, 14);
         cluster.pass(Duration::from_millis(pause));
         operator.iter_mut().for_each(|operator| operator.operate(cluster));
-        for answer in std::mem::take(&mut cluster.answers) {
-            match outcome(answer.text.as_deref()) {
-                Outcome::Unknown => {}
-                known => history.returned(answer.waits, answer.at.0, known),
-            }
-        }
+        hear(cluster, &mut history)?;
         if let Some(cutter) = cutter {
             cutter.operate(cluster, faults);
         } else if faults && cluster.prng.chance(1, 60) {
@@ -143,7 +148,7 @@ fn clients(
         let keys = (0..more).map(|_| cluster.prng.below(KEYS)).chain([key]).collect();
         ask(cluster, node, (keys, round * depth), &mut history);
     }
-    history
+    Ok(history)
 }
 
 /// Reads or writes each of the keys in one pipeline; values count from `first`.
@@ -174,21 +179,28 @@ fn ask(
 
 /// Soon after everything is healed no move is under way any more, and every node reads and writes. What they read is
 /// judged with all else: a write that had no answer may show only now.
-fn serves(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), String> {
+pub(super) fn serves(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), String> {
     cluster.world.apply(&Fault::HealAll);
     cluster.pass(SETTLED);
+    hear(cluster, history)?;
     if let Some(way) = cluster.keyspace("r").and_then(|it| it.reshard.as_ref()) {
         return Err(format!("a handover does not end: {way:?}"));
     }
     for node in (1..=NODES).map(NodeId) {
         let last = format!("last{node}");
         let set = Command::Set(Bytes::from(last.as_bytes()));
-        for (line, command) in [(format!("SET r:0 {last}"), set), ("GET r:0".into(), Command::Get)]
-        {
+        // Each is read before one is written, which would hide what was lost.
+        let reads = (0..KEYS).map(|key| (key, Command::Get));
+        for (key, command) in reads.chain([(0, set), (0, Command::Get)]) {
+            let key = format!("r:{key}");
+            let line = match command {
+                Command::Get => format!("GET {key}"),
+                _ => format!("SET {key} {last}"),
+            };
             let begun = cluster.world.now().0;
-            let number = history.invoked(node.0, KvOp::new("r:0", command), begun);
+            let number = history.invoked(node.0, KvOp::new(&key, command), begun);
             let answer = cluster.ask(node, &line);
-            let known = outcome(answer.as_deref());
+            let known = outcome(answer.as_deref())?;
             if !matches!(known, Outcome::Ok(_)) {
                 return Err(format!("node {node} after everything was healed: {answer:?}"));
             }
@@ -227,7 +239,7 @@ pub(super) fn judged(
     let mut cutter = cuts.then(|| Cutter::new("r"));
     // In every third, clients send pipelines.
     let depth = if seed % 3 == 2 { 16 } else { 1 };
-    let mut history = clients(&mut cluster, (faults, depth), &mut operator, &mut cutter);
+    let mut history = clients(&mut cluster, (faults, depth), &mut operator, &mut cutter)?;
     serves(&mut cluster, &mut history)?;
     match linearizable(&Pipelined, &history, Budget::default()) {
         Verdict::Ok => Ok(Counts::from([

@@ -3,7 +3,7 @@
 
 use super::cluster::{Cluster, NEWCOMER, NODES};
 use super::cuts::{self, Cutter};
-use super::{Counts, PATIENCE, says_something};
+use super::{Books, Counts, PATIENCE, says_something};
 use clock::Dot;
 use leaderless::Leaderless;
 use node::GroupId;
@@ -24,15 +24,6 @@ const CONVERGED: Duration = Duration::from_secs(60);
 /// What a read found out is known to all whom it asked after so long, before they compare themselves.
 const REPAIRED: Duration = Duration::from_millis(200);
 
-/// What a client wrote: a number, having seen these.
-struct Wrote {
-    key: u64,
-    saw: BTreeSet<u64>,
-    /// Whether it deleted, and so is a number that nobody sees.
-    deletes: bool,
-    acked: bool,
-}
-
 /// What a client waits for.
 enum Waits {
     /// A key that stays.
@@ -40,10 +31,10 @@ enum Waits {
         number: u64,
     },
     Scan,
-    /// With what others had been shown of the key before.
+    /// With the writes that it must meet.
     Read {
         key: u64,
-        shown: BTreeSet<u64>,
+        floor: BTreeSet<u64>,
     },
     Write {
         number: u64,
@@ -74,10 +65,12 @@ struct Clients {
     cutter: Option<Cutter>,
     /// What each node's client last read of a key: what to say, and the numbers it stands for.
     read: BTreeMap<(NodeId, u64), (String, BTreeSet<u64>)>,
-    writes: BTreeMap<u64, Wrote>,
-    /// What anybody has been shown of a key, where no read may show less than one before it.
-    shown: Option<BTreeMap<u64, BTreeSet<u64>>>,
-    /// The first promise about reads that was not kept.
+    books: Books,
+    /// Whether a read meets every write that was acknowledged before it.
+    overlap: bool,
+    /// Whether no read may show less than one before it.
+    monotonic: bool,
+    /// The first promise that was not kept.
     broken: Option<String>,
     /// Reads and writes that were sent, that had an answer other than an error, and that began while another was under
     /// way.
@@ -106,9 +99,10 @@ impl Clients {
             let counts = asked && !text.starts_with('-');
             self.operations[1] += u64::from(counts);
             match answer.waits {
-                Waits::Read { key, shown } => {
+                Waits::Read { key, floor } => {
                     if self.heard(answer.node, key, &text) {
-                        self.goes_on((answer.node, key), &shown);
+                        let kept = self.books.read(key, &floor, &self.read[&(answer.node, key)].1);
+                        self.note(kept);
                     }
                 }
                 Waits::Lay { number } if text == "+OK" => _ = self.laid.insert(number),
@@ -116,14 +110,15 @@ impl Clients {
                 Waits::Scan => self.scanned(&text),
                 Waits::Move => self.moves += u64::from(text.starts_with("+OK")),
                 Waits::Write { number } => {
-                    let write = self.writes.get_mut(&number).expect("it was asked");
-                    write.acked = text == "+OK" || text.starts_with(':');
-                    if text.starts_with("-ERR") {
-                        write.saw.clear(); // Refused: it excuses no loss.
-                    }
+                    let kept = self.books.answered(number, &text);
+                    self.note(kept);
                 }
             }
         }
+    }
+
+    fn note(&mut self, kept: Result<(), String>) {
+        self.broken = self.broken.take().or(kept.err());
     }
 
     /// `*3 $7 4.1,6.1 $1 7 $1 9`; false if it is another answer.
@@ -136,21 +131,6 @@ impl Clients {
         let numbers = numbers.map(|word| word.parse().expect("only numbers are written"));
         self.read.insert((node, key), (words[2].into(), numbers.collect()));
         true
-    }
-
-    /// What somebody had been shown before this read began stands still, or was replaced.
-    fn goes_on(&mut self, (node, key): (NodeId, u64), before: &BTreeSet<u64>) {
-        let (_, standing) = &self.read[&(node, key)];
-        let replaced = |number| {
-            self.writes.values().any(|write| write.key == key && write.saw.contains(number))
-        };
-        let gone = before.iter().find(|number| !standing.contains(number) && !replaced(number));
-        if let Some(gone) = gone {
-            self.broken.get_or_insert(format!("{gone} was shown of cart:{key}, and then was not"));
-        }
-        if let Some(shown) = &mut self.shown {
-            shown.entry(key).or_default().extend(standing);
-        }
     }
 
     /// `*2 $3 123 *1 $7 cart:k4`: a step, if it was answered.
@@ -173,7 +153,7 @@ impl Clients {
     }
 
     /// Somebody lays a key that stays, or goes on scanning.
-    fn scan(&mut self, calm: bool, scans: bool) {
+    fn scan(&mut self, calm: bool) {
         let node = NodeId(self.cluster.prng.range(1, NODES));
         if self.cluster.is_busy(node) || calm {
             return;
@@ -184,7 +164,7 @@ impl Clients {
             self.cluster.send(node, &line, Some(Waits::Lay { number }));
             return;
         }
-        if self.scan.waits || !scans {
+        if self.scan.waits || !self.overlap {
             return;
         }
         if self.scan.cursor.is_empty() || self.scan.cursor == "0" {
@@ -208,12 +188,12 @@ impl Clients {
         let blind = calm && !self.read.contains_key(&(node, key));
         if self.cluster.prng.chance(1, 2) || blind {
             let line = format!("ATOLL CONTEXT cart:{key}");
-            let shown = self.shown.as_ref().and_then(|all| all.get(&key)).cloned();
-            let waits = Waits::Read { key, shown: shown.unwrap_or_default() };
-            let sent = self.cluster.send(node, &line, Some(waits));
+            let mut floor = if self.overlap { self.books.acked(key) } else { BTreeSet::new() };
+            floor.extend(self.books.shown(key).filter(|_| self.monotonic));
+            let sent = self.cluster.send(node, &line, Some(Waits::Read { key, floor }));
             return self.count(sent, overlaps);
         }
-        let number = self.writes.len() as u64;
+        let number = self.books.number();
         let (context, saw) =
             self.read.remove(&(node, key)).unwrap_or(("-".into(), BTreeSet::new()));
         let deletes = self.cluster.prng.chance(1, 4);
@@ -224,7 +204,7 @@ impl Clients {
         let sent = self.cluster.send(node, &line, Some(Waits::Write { number }));
         self.count(sent, overlaps);
         if sent {
-            self.writes.insert(number, Wrote { key, saw, deletes, acked: false });
+            self.books.sent(key, saw, deletes);
             self.read.retain(|(_, other), _| !calm || *other != key);
         }
     }
@@ -380,7 +360,7 @@ impl Clients {
     }
 
     /// Clients ask while things go wrong, until it is a run that says something.
-    fn live(&mut self, faults: bool, (moves, scans): (bool, bool)) {
+    fn live(&mut self, faults: bool, moves: bool) {
         let (least, most) =
             if self.cutter.is_some() { (1_500, 1_500) } else { (1_000, 1_000 * PATIENCE) };
         let mut rounds = 0;
@@ -389,8 +369,8 @@ impl Clients {
             let pause = self.cluster.prng.range(1, 8);
             self.pass(Duration::from_millis(pause));
             self.act(!faults);
-            if scans || self.cutter.is_some() {
-                self.scan(!faults, scans);
+            if self.overlap || self.cutter.is_some() {
+                self.scan(!faults);
             }
             self.look_around();
             if let Some(cutter) = &mut self.cutter {
@@ -414,18 +394,7 @@ impl Clients {
             // nobody who has the key any more.
             let anybody = NodeId(self.cluster.prng.range(1, NODES));
             let (_, standing) = self.look(self.keeper(&key.to_string()).unwrap_or(anybody), key)?;
-            let of_key = || self.writes.iter().filter(|(_, write)| write.key == key);
-            for (number, write) in of_key().filter(|(_, write)| write.acked) {
-                let replaced = of_key().any(|(_, other)| other.saw.contains(number));
-                if !standing.contains(number) && !replaced && !write.deletes {
-                    return Err(format!("{number} was acknowledged, and is lost"));
-                }
-                if let Some(risen) = write.saw.intersection(&standing).next() {
-                    return Err(format!(
-                        "{number} replaced {risen}, which has risen from the dead"
-                    ));
-                }
-            }
+            self.books.read(key, &self.books.acked(key), &standing)?;
         }
         Ok(())
     }
@@ -441,8 +410,6 @@ pub(super) fn versions(
     // Some networks lose nothing by themselves: there, what a read sends has arrived soon.
     let rough = faults && seed.is_multiple_of(2);
     let moves = faults && seed / 16 % 2 == 1;
-    // Where reads and writes overlap, and owners stay.
-    let scans = quorums.contains("STRICT") && !moves;
     let partitions = if (seed / 2).is_multiple_of(2) { 1 } else { 2 + seed / 8 % 7 };
     let scheme = if cuts { cuts::scheme(seed).into() } else { format!("PARTITIONS {partitions}") };
     let create =
@@ -453,9 +420,10 @@ pub(super) fn versions(
         partitions: usize::try_from(partitions).expect("few"),
         cutter: cuts.then(|| Cutter::new("cart")),
         read: BTreeMap::new(),
-        writes: BTreeMap::new(),
+        books: Books::default(),
         // While owners change, quorums need not meet.
-        shown: (quorums.contains("repaired") && !moves).then(BTreeMap::new),
+        overlap: quorums.contains("STRICT") && !moves,
+        monotonic: quorums.contains("repaired") && !moves,
         broken: None,
         operations: [0; 3],
         laid: BTreeSet::new(),
@@ -465,7 +433,7 @@ pub(super) fn versions(
         hints: 0,
         tombstones: 0,
     };
-    clients.live(faults, (moves, scans));
+    clients.live(faults, moves);
     clients.cluster.world.apply(&Fault::HealAll);
     if !rough && !moves && !cuts && quorums.contains("R=3") {
         clients.repaired()?;

@@ -8,22 +8,14 @@ use node::{ConnId, GroupId, Node, Output, Request};
 use sim::{Event, Fault, World, WorldConfig};
 use std::collections::{BTreeMap, BTreeSet};
 use stdx::{Duration, NodeId, NodeSet, Prng};
-use swarm::quorums::{NODES, Nodes};
+use swarm::quorums::{Books, NODES, Nodes};
 use wire::resp::Args;
 
 const SLOPPY: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2 SLOPPY";
 
-/// What a client wrote: a number, having seen these.
-struct Wrote {
-    key: u64,
-    saw: BTreeSet<u64>,
-    /// None until it is answered.
-    acked: Option<bool>,
-}
-
 /// What a client waits for.
 enum Waits {
-    Read { key: u64, floor: Vec<u64> },
+    Read { key: u64, floor: BTreeSet<u64> },
     Write { number: u64 },
     Other,
 }
@@ -41,7 +33,7 @@ pub(super) struct Cluster {
     conns: BTreeMap<NodeId, u64>,
     /// What each node's client last read of a key: what to say, and the numbers it stands for.
     read: BTreeMap<(NodeId, u64), (String, BTreeSet<u64>)>,
-    writes: BTreeMap<u64, Wrote>,
+    books: Books,
 }
 
 impl Cluster {
@@ -65,7 +57,7 @@ impl Cluster {
             last: BTreeMap::new(),
             conns: BTreeMap::new(),
             read: BTreeMap::new(),
-            writes: BTreeMap::new(),
+            books: Books::default(),
         };
         cluster.pass(Duration::from_secs(3));
         // On a rough network nobody may know at first whether it was declared.
@@ -93,8 +85,7 @@ impl Cluster {
                 match self.waits.remove(&(node, conn)) {
                     Some(Waits::Read { key, floor }) => self.heard(node, (key, &floor), &text),
                     Some(Waits::Write { number }) => {
-                        let acked = text == "+OK";
-                        self.writes.get_mut(&number).expect("it was asked").acked = Some(acked);
+                        self.books.answered(number, &text).unwrap();
                     }
                     Some(Waits::Other) => _ = self.last.insert(node, text),
                     None => {}
@@ -109,33 +100,15 @@ impl Cluster {
     }
 
     /// `*3 $7 4.1,6.1 $1 7 $1 9`; else it was refused.
-    fn heard(&mut self, node: NodeId, (key, floor): (u64, &[u64]), text: &str) {
+    fn heard(&mut self, node: NodeId, (key, floor): (u64, &BTreeSet<u64>), text: &str) {
         let words: Vec<&str> = text.split(' ').collect();
         if words[0].starts_with('*') {
             let numbers = words[3..].iter().skip(1).step_by(2);
             let numbers = numbers.map(|word| word.parse().expect("only numbers are written"));
             let standing = numbers.collect();
-            self.meets(&standing, floor);
+            self.books.read(key, floor, &standing).unwrap();
             self.read.insert((node, key), (words[2].into(), standing));
         }
-    }
-
-    /// What was acknowledged before a read began is there, or was replaced.
-    fn meets(&self, standing: &BTreeSet<u64>, floor: &[u64]) {
-        for number in floor.iter().filter(|_| self.overlap) {
-            let there = standing.contains(number) || self.is_replaced(*number);
-            assert!(there, "{number} was acknowledged, and a read has {standing:?}");
-        }
-    }
-
-    fn is_replaced(&self, number: u64) -> bool {
-        self.writes.values().any(|other| other.saw.contains(&number))
-    }
-
-    fn acked(&self, key: u64) -> impl Iterator<Item = (u64, &Wrote)> {
-        let acked = move |write: &Wrote| write.key == key && write.acked == Some(true);
-        let writes = self.writes.iter().filter(move |(_, write)| acked(write));
-        writes.map(|(number, write)| (*number, write))
     }
 
     fn send(&mut self, node: NodeId, line: &str, waits: Waits) {
@@ -175,11 +148,11 @@ impl Cluster {
     fn act(&mut self) {
         let (node, key) = (NodeId(self.prng.range(1, NODES)), self.prng.below(4));
         if self.prng.chance(1, 2) {
-            let floor = self.acked(key).map(|(number, _)| number).collect();
+            let floor = if self.overlap { self.books.acked(key) } else { BTreeSet::new() };
             let waits = Waits::Read { key, floor };
             return self.send(node, &format!("ATOLL CONTEXT cart:{key}"), waits);
         }
-        let number = self.writes.len() as u64;
+        let number = self.books.number();
         let (context, saw) =
             self.read.remove(&(node, key)).unwrap_or(("-".into(), BTreeSet::new()));
         let line = match self.prng.chance(1, 4) {
@@ -189,11 +162,10 @@ impl Cluster {
         let deletes = line.contains(" DEL ");
         let before = self.waits.len();
         self.send(node, &line, Waits::Write { number });
-        // One that was not taken was not made; a deletion only replaces.
-        let made = self.waits.len() > before;
-        let acked = if deletes { Some(false) } else { None };
-        let saw = if made { saw } else { BTreeSet::new() };
-        self.writes.insert(number, Wrote { key, saw, acked });
+        // One that was not taken was not made.
+        if self.waits.len() > before {
+            self.books.sent(key, saw, deletes);
+        }
     }
 
     fn misfortune(&mut self) -> Fault {
@@ -272,15 +244,7 @@ impl Cluster {
             let node = NodeId(self.prng.range(1, NODES));
             let text = self.ask(node, &format!("ATOLL WITH R={} GET cart:{key}", self.owners));
             assert!(!text.starts_with("-CLUSTERDOWN"), "{text}");
-            let standing = self.held(key);
-            for (number, write) in self.acked(key) {
-                assert!(
-                    standing.contains(&number) || self.is_replaced(number),
-                    "{number} was acknowledged, and is lost"
-                );
-                let risen = write.saw.intersection(&standing).next();
-                assert_eq!(risen, None, "{number} replaced it, and it has risen from the dead");
-            }
+            self.books.read(key, &self.books.acked(key), &self.held(key)).unwrap();
         }
     }
 }
@@ -334,7 +298,7 @@ fn run(seed: u64, contract: &Contract) -> (usize, Duration) {
     }
     let took = cluster.heal();
     cluster.judge();
-    (cluster.writes.values().filter(|write| write.acked == Some(true)).count(), took)
+    ((0..4).map(|key| cluster.books.acked(key).len()).sum(), took)
 }
 
 /// One seed with a keyspace of this contract: nothing acknowledged is lost, a read meets what it must, replicas
