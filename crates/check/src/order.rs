@@ -169,10 +169,8 @@ fn judge_part(
         stricter = compiled
             .map(|compiled| Search::new(compiled.board, Precedence::RealTime, compiled.spans));
     }
-    let holds = |items: Vec<usize>| match compiled.loose {
-        true => Part::Loose,
-        false => Part::Holds(items.into_iter().map(|item| compiled.numbers[item]).collect()),
-    };
+    let numbered = |items: Vec<usize>| items.into_iter().map(|it| compiled.numbers[it]).collect();
+    let holds = |items| if compiled.loose { Part::Loose } else { Part::Holds(numbered(items)) };
     let plan = plan::plan(&compiled.board, &compiled.spans, precedence);
     let mut search = Search::new(compiled.board, precedence, compiled.spans);
     let fails = |shrinker: &Shrinker<'_>, numbers: Vec<usize>, budget: &Budget| {
