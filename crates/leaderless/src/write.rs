@@ -98,7 +98,14 @@ impl Leaderless {
         let forgets = self.config.planted.is(Mutant::ForgetBefore);
         let after = if forgets { Dots::default() } else { wish.after };
         let version = Version { value: wish.value, expires: wish.expires, stamp, after };
-        let write = Known::write(dot, version, &past);
+        let mut write = Known::write(dot, version, &past);
+        // With its siblings: it says what they have replaced, and one of them may be on no disk yet.
+        for (dot, version) in standing.iter().filter(|(it, _)| !past.contains(**it) && **it != dot)
+        {
+            write.standing.insert(*dot, version.clone());
+            write.seen.insert(*dot);
+        }
+        assert!(write.seen.covers(seen), "a write tells less than its coordinator knows");
         let need = wish.acks.clamp(1, self.config.owners.len());
         assert!(dot.node == self.config.id, "another's dot");
         assert!(write.seen.contains(dot), "a write that has not seen itself");

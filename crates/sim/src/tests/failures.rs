@@ -344,7 +344,7 @@ fn damage(model: Model) {
         world.crash(N1);
         if model == Model::BitRot {
             assert!(sound(&world, N1, 7));
-            world.apply(&Fault::BitRot(N1, 64 * place + 3));
+            world.apply(&Fault::BitRot(N1, 512 * 8 + 64 * place + 3)); // Behind the anchor.
         }
         bad += u64::from(!sound(&world, N1, 7));
     }
