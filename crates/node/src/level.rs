@@ -32,7 +32,8 @@
 //! | 16 | `default` is closed while it is restored; fences of keyspaces that are gone are lifted; `EVAL_TAG_OWN`; |
 //! | | users and contracts change only from what the gateway knew; no split into fewer replicas; |
 //! | | several owners of a partition leave |
-//! | 17 | strict entries: what one adds is bounded; scripts pay for all they do, and keep to `max-value` |
+//! | 17 | strict entries: what one adds is bounded; scripts pay for all they do, and keep to `max-value`; |
+//! | | a node may leave while a move takes up all nodes |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -169,6 +170,8 @@ pub(crate) const FULL_SPLITS: u16 = 16;
 pub(crate) const IN_TURNS: u16 = 16;
 /// And entries that are strict.
 pub(crate) const STRICT: u16 = 17;
+/// And a node that leaves while a move takes up all nodes.
+pub(crate) const LEAVE_AMID_MOVE: u16 = 17;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

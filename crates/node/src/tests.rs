@@ -40,6 +40,7 @@ mod leaving;
 mod leisure;
 mod levels;
 mod liveness;
+mod losses;
 mod many;
 mod moves;
 mod narrow;

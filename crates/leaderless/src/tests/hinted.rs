@@ -42,6 +42,12 @@ impl Story {
         self.world.request(HELPER, write);
     }
 
+    fn tell(&mut self, members: &Members) {
+        for id in (1..=4).map(NodeId) {
+            self.world.request(id, Request::Members(members.clone()));
+        }
+    }
+
     /// Time passes, and everything arrives but what is lost.
     fn pass(&mut self, millis: u64, lost: impl Fn(NodeId, &Message) -> bool) {
         for _ in 0..millis / 10 {
@@ -125,6 +131,28 @@ fn who_becomes_an_owner_does_not_sweep_its_own_hints_away() {
     story.ends_with(b"only");
 }
 
-/// Bugs found by this story.
-pub(super) const MUTANTS: [(Mutant, fn(Planted)); 1] =
-    [(Mutant::CloseDespiteHints, a_hint_outlives_many_sweeps)];
+/// The helper is an owner for a while, the only one with a write, and asks to leave before any sweep has got through.
+fn an_owner_retires_with_the_only_copy(planted: Planted) {
+    let mut story = Story::new(planted);
+    let before = story.world.core(HELPER).expect("it is up").members();
+    let owning =
+        Members { owners: (1..=4).map(NodeId).collect(), others: NodeSet::new(), ..before.clone() };
+    story.tell(&owning);
+    story.write(b"only");
+    story.pass(4_000, |_, _| true);
+    assert_eq!(story.acknowledged, 1);
+    story.tell(&before);
+    story.pass(4_000, |_, it| !matches!(it, Message::Leave { .. } | Message::Left { .. }));
+    story.ends_with(b"only");
+}
+
+#[test]
+fn who_retires_is_heard_out() {
+    an_owner_retires_with_the_only_copy(Planted::NONE);
+}
+
+/// Bugs found by these stories.
+pub(super) const MUTANTS: [(Mutant, fn(Planted)); 2] = [
+    (Mutant::LeaveUnheard, an_owner_retires_with_the_only_copy),
+    (Mutant::CloseDespiteHints, a_hint_outlives_many_sweeps),
+];

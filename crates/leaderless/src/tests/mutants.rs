@@ -13,7 +13,7 @@ std::thread_local! {
 }
 
 /// The most seeds any of them may need.
-const BUDGET: u64 = 5_000;
+const BUDGET: u64 = 500;
 
 fn found(seed: u64, faults: bool, mutant: Mutant) -> bool {
     panic::catch_unwind(|| world::run(seed, faults, Planted::one(mutant))).is_err()

@@ -241,3 +241,17 @@ fn who_owns_nothing_vouches_for_no_age() {
     let said = effects.drain();
     assert_eq!(said.early_sends.count() + said.sends.count(), 0);
 }
+
+#[test]
+fn a_start_takes_over_no_stamp_of_another_from_far_ahead() {
+    let wall = WallClock(86_400_000_000);
+    for node in [NodeId(1), NodeId(2)] {
+        let stamp = Hybrid { wall, count: 0, node };
+        let version = Version { value: None, expires: None, stamp, after: Dots::default() };
+        let known = Known::write(Dot { node, count: 1 }, version, &Dots::default());
+        let records = [(Position(0), Record::Key { key: b"k".as_slice().into(), known })];
+        let config = Config::new(NodeId(1), ids(1, 2), NodeSet::new());
+        let core = Leaderless::recover(config, Now::default(), Prng::new(1), records.into_iter());
+        assert_eq!(core.stamp.wall == wall, node == NodeId(1));
+    }
+}

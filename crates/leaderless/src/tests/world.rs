@@ -616,11 +616,10 @@ fn equal_seeds_give_equal_runs() {
     assert_ne!(digest(7), digest(8));
 }
 
-pub(super) const MUTANTS: [Mutant; 14] = [
+pub(super) const MUTANTS: [Mutant; 13] = [
     Mutant::AnswerBeforeRepair,
     Mutant::HintReplacesHint,
     Mutant::IgnoreAge,
-    Mutant::LeaveUnheard,
     Mutant::IgnoreSession,
     Mutant::ForgetBefore,
     Mutant::SkipReadRepair,

@@ -121,7 +121,12 @@ impl Catalog {
                     partition.name
                 ));
             }
-            if !all.iter().any(|id| partition.replica_on(*id).is_none()) {
+            // Amid a move it is on more nodes than it will be, however that ends.
+            let will_fit = self.level >= crate::level::LEAVE_AMID_MOVE
+                && partition
+                    .move_underway()
+                    .is_some_and(|it| it.from.len().max(it.to.len()) <= all.len());
+            if !will_fit && all.iter().all(|id| partition.replica_on(*id).is_some()) {
                 if is_leaderless(keyspace.contract.replication) {
                     return Err(format!(
                         "keyspace {} has an owner on every node: let another node join first",

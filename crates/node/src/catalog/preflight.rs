@@ -83,6 +83,14 @@ impl Planned {
         let targets = partition.move_underway().map_or(&[][..], |it| &it.to);
         partition.enough((&self.from, partition.serving()), before, up)?;
         partition.enough((&self.to, targets), after, up)?;
+        // Voters do not change before a witness that stays has caught up.
+        let witness = keyspace.contract.witness_of(partition.serving());
+        if let Some(node) = witness.filter(|node| self.to.contains(node) && !up(*node)) {
+            return Err(format!(
+                "the witness of keyspace {} is on node {node}, which is silent: leave that node out",
+                self.name
+            ));
+        }
         match partition.damaged.iter().find(|(_, node)| self.to.contains(node) && !up(*node)) {
             Some((_, node)) => Err(format!(
                 "keyspace {} is damaged on node {node}, which is silent: leave that node out",

@@ -102,7 +102,7 @@ impl Catalog {
     }
 
     /// Whether a node that leaves waits for `node`: with a witness, three or four replicas move only if all are up;
-    /// so do owners of versions; and a damaged one is replaced on the way.
+    /// more, if the witness is; owners of versions, if all are; and a damaged one is replaced on the way.
     pub(crate) fn holds_up_leaving(&self, node: NodeId) -> bool {
         let is_left =
             |it: &Partition| self.register.leaving().any(|other| it.replica_on(other).is_some());
@@ -114,7 +114,8 @@ impl Catalog {
                         keyspace.contract.replication,
                         crate::contract::Replication::Quorum { .. }
                     );
-            (needs_all || it.sound_on(node).is_none()) && is_left(it)
+            let is_witness = keyspace.contract.witness_of(it.serving()) == Some(node);
+            (needs_all || is_witness || it.sound_on(node).is_none()) && is_left(it)
         })
     }
 

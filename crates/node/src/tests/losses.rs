@@ -1,0 +1,206 @@
+//! Nodes are lost for good amid whatever an operator has begun, its targets included: the swarm spares those. No more
+//! than every partition can do without. The cluster must get rid of them, with all keys and replicas.
+//!
+//! `SEEDS=100..2000` runs others.
+
+use super::handovers::{ABD, STRICT};
+use super::leaders::Cluster;
+use super::placement::{cluster, rests};
+use super::*;
+use alloc::collections::BTreeMap;
+
+const NODES: usize = 7;
+const KEYS: u64 = 40;
+/// With how many nodes each can do without.
+const CONTRACTS: [(&str, usize); 9] = [
+    ("REPLICATION raft N=3", 1),
+    ("REPLICATION raft N=3 TABLE disk", 1),
+    ("REPLICATION raft N=3 WITNESS", 1),
+    (STRICT, 1),
+    (ABD, 1),
+    ("REPLICATION raft N=5", 2),
+    ("REPLICATION raft N=5 WITNESS", 2),
+    ("CONSISTENCY eventual REPLICATION quorum N=5 R=3 W=3", 2),
+    ("CONSISTENCY linearizable REPLICATION abd N=5", 2),
+];
+
+struct Trial {
+    cluster: Cluster,
+    prng: Prng,
+    /// The operator's node comes first, then one that may be decommissioned, then those that are lost.
+    order: Vec<usize>,
+    replicas: usize,
+    acknowledged: BTreeMap<String, String>,
+    story: Vec<String>,
+}
+
+impl Trial {
+    fn says(&mut self, line: &str) -> String {
+        self.cluster.says_at(self.order[0], line)
+    }
+
+    fn orders(&mut self, line: &str) {
+        let said = self.says(line);
+        self.story.push(format!("{} ms: {line}: {said}", self.cluster.now()));
+    }
+
+    fn write(&mut self) {
+        let key = format!("q:{:03}.{}", self.prng.below(KEYS), self.cluster.now());
+        let value = key.repeat(40);
+        if self.says(&format!("SET {key} {value}")) == "+OK" {
+            self.acknowledged.insert(key, value);
+        }
+    }
+
+    fn catalog(&self) -> &crate::Catalog {
+        self.cluster.core(self.order[0]).catalog()
+    }
+
+    fn some_move(&mut self) -> String {
+        let partition = self.catalog().get("q").expect("declared").partitions[0].clone();
+        let mut to: Vec<u64> = partition.serving().iter().map(|it| it.1.0).collect();
+        for _ in 0..=self.prng.below(2) {
+            let free: Vec<u64> = (1..=NODES as u64).filter(|it| !to.contains(it)).collect();
+            let at = self.prng.index(to.len());
+            to[at] = *self.prng.pick(&free);
+        }
+        let to: Vec<String> = to.iter().map(u64::to_string).collect();
+        format!("KEYSPACE MOVE {} TO {}", partition.name, to.join(","))
+    }
+
+    /// Its answer is not waited for: it is said at a node that is about to be lost.
+    fn begin_something(&mut self, at: usize, contract: &str) {
+        let line = match self.prng.below(12) {
+            0 | 1 => "KEYSPACE SPLIT q AT 010".into(),
+            2 | 3 => "KEYSPACE MERGE q AT 020".into(),
+            4 => "NODE REBALANCE".into(),
+            5 => format!("KEYSPACE CREATE new {contract}"),
+            6 => "KEYSPACE DROP old".into(),
+            7 if self.replicas == 3 => format!("NODE DECOMMISSION {}", self.order[1] + 1),
+            8 | 9 if self.replicas == 3 => {
+                format!("KEYSPACE ALTER q {}", contract.replace("N=3", "N=5"))
+            }
+            _ => self.some_move(),
+        };
+        self.story.push(format!("{} ms: {line}", self.cluster.now()));
+        self.cluster.ask(at, &line);
+    }
+
+    fn some_time(&mut self) {
+        let most = *self.prng.pick(&[10, 100, 400, 3_000]);
+        self.cluster.pass(self.prng.below(most));
+    }
+
+    /// Some of those that stay, at once.
+    fn restart_others(&mut self, losses: usize) {
+        self.some_time();
+        for n in self.order[2 + losses..].iter().copied().filter(|_| self.prng.chance(1, 2)) {
+            self.story.push(format!("{} ms: node {} restarts", self.cluster.now(), n + 1));
+            self.cluster.crash(n);
+            self.cluster.start(n);
+        }
+    }
+
+    fn is_mended(&self, lost: &[usize]) -> bool {
+        let (catalog, register) = (self.catalog(), self.catalog().register());
+        rests(self.cluster.core(self.order[0]))
+            && register.leaving().next().is_none()
+            && lost.iter().all(|n| register.is_gone(NodeId(*n as u64 + 1)))
+            && catalog.partitions().all(|(of, it)| of.active && it.members.len() >= self.replicas)
+    }
+
+    fn mend(&mut self, lost: &[usize], by_hand: bool) -> Result<(), String> {
+        for _ in 0..40 {
+            self.cluster.pass(3_000);
+            if self.is_mended(lost) {
+                return Ok(());
+            }
+            self.write();
+            for node in lost.iter().map(|n| NodeId(*n as u64 + 1)) {
+                if by_hand && self.catalog().register().is_member(node) {
+                    self.orders(&format!("NODE DECOMMISSION {node}"));
+                }
+            }
+        }
+        let partitions = self.catalog().partitions().map(|(of, it)| {
+            let way = of.reshard.as_ref().map(|it| it.stage);
+            format!(
+                "{} active {} {:?} {:?} {way:?}",
+                it.name,
+                of.active,
+                it.members,
+                it.move_underway()
+            )
+        });
+        let leaving: Vec<_> = self.catalog().register().leaving().collect();
+        Err(format!(
+            "not mended, with {leaving:?} leaving:\n{}",
+            Vec::from_iter(partitions).join("\n")
+        ))
+    }
+
+    fn read_all(&mut self) -> Result<(), String> {
+        self.acknowledged.clone().iter().try_for_each(|(key, value)| {
+            let said = self.says(&format!("GET {key}"));
+            said.ends_with(value).then_some(()).ok_or(format!("GET {key}: {said}"))
+        })
+    }
+}
+
+fn trial(seed: u64) -> Result<(), String> {
+    let mut prng = Prng::new(seed);
+    let ((contract, losses), by_hand) = (*prng.pick(&CONTRACTS), prng.chance(1, 2));
+    let replace_after = (!by_hand).then_some(Duration::from_secs(5));
+    let transfer_rate = *prng.pick(&[20_000, 1 << 30]);
+    let zones = prng.pick(&[[""; NODES], ["a", "b", "c", "a", "b", "c", "d"]]);
+    let detector = *prng.pick(&[crate::Detector::Swim, crate::Detector::Phi]);
+    let snapshot_bytes = *prng.pick(&[4 << 10, 1 << 20]);
+    let cluster = cluster(zones, move |it| Config {
+        detector,
+        snapshot_bytes,
+        rebalance: false,
+        replace_after,
+        transfer_rate,
+        ..it
+    });
+    let mut order = Vec::from_iter(0..NODES);
+    prng.shuffle(&mut order);
+    let (lost, replicas) = (order[2..][..losses].to_vec(), 2 * losses + 1);
+    let mut trial =
+        Trial { cluster, prng, order, replicas, acknowledged: BTreeMap::new(), story: Vec::new() };
+    for line in [
+        &format!("KEYSPACE ALTER default REPLICATION raft N={replicas}"),
+        &format!("KEYSPACE CREATE old {contract}"),
+        &format!("KEYSPACE CREATE q {contract}"),
+        "KEYSPACE SPLIT q AT 020",
+    ] {
+        trial.cluster.does(line);
+        trial.cluster.comes_to_rest();
+    }
+    (0..KEYS).for_each(|_| trial.write());
+    for n in lost.iter().copied() {
+        for _ in 0..=trial.prng.below(2) {
+            trial.begin_something(n, contract);
+            trial.some_time();
+        }
+        trial.story.push(format!("{} ms: node {} is lost", trial.cluster.now(), n + 1));
+        trial.cluster.crash(n);
+        // The second may go while the first is being replaced.
+        trial.cluster.pass(trial.prng.below(2) * trial.prng.range(4_000, 8_000));
+    }
+    if trial.prng.chance(1, 2) {
+        trial.restart_others(losses);
+    }
+    let ended = trial.mend(&lost, by_hand).and_then(|()| trial.read_all());
+    trial.story.truncate(12);
+    ended.map_err(|why| format!("seed {seed}, {contract}\n{}\n{why}", trial.story.join("\n")))
+}
+
+#[test]
+fn nodes_that_are_lost_amid_any_change_are_replaced() {
+    let seeds = std::env::var("SEEDS").unwrap_or("0..100".into());
+    let (from, to) = seeds.split_once("..").expect("such as 0..100");
+    let seeds = from.parse().expect("a seed")..to.parse().expect("a seed");
+    let failed: Vec<String> = seeds.filter_map(|seed| trial(seed).err()).collect();
+    assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n\n"));
+}
