@@ -5,7 +5,7 @@
 //!   while it is, no sweep is whole.
 //! - **Gaps** in the clock are closed, up to what every replica had settled by then. A dot that is missing here was
 //!   never acknowledged: a crash came first, or too few replicas had it in time. From now on it counts as seen, and
-//!   should it turn up it is as if it had been replaced. So a clock keeps one range for each replica, however often
+//!   it cannot turn up any more (`fence`). So a clock keeps one range for each replica, however often
 //!   replicas crash.
 
 use crate::Leaderless;

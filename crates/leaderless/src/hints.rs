@@ -229,7 +229,7 @@ impl Leaderless {
             }
             self.hints.offers.insert(ticket, offer);
             // After it is durable here: else it could be known there alone, and forgotten as a hint.
-            out.send(to, Message::Store { ticket, key: place.1, known, owed: None });
+            out.send(to, Message::Store { ticket, key: place.1, known, owed: None, is_new: false });
         }
     }
 

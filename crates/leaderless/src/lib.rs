@@ -15,6 +15,7 @@
 //! | 4.6 | hinted handoff | `hints` |
 //! | 4.7 | anti-entropy by Merkle trees | `tree`, `compare`, `sweep` |
 //! | | tombstones and gaps in clocks: what may be forgotten, and when | `clean` |
+//! | | writes that come too late | `fence` |
 //! | | what an owner knows of its keys, with one clock for all | `table`, `keep` |
 //! | | where the latest wins: what has lost | `beaten` |
 //! | | keys get other owners | `members` |
@@ -49,6 +50,7 @@ mod compare;
 mod config;
 mod counter;
 mod digest;
+mod fence;
 mod hints;
 mod keep;
 mod lag;
@@ -74,6 +76,7 @@ mod tests;
 
 pub use beaten::Beaten;
 pub use config::Config;
+pub use fence::Fence;
 pub use list::hash;
 pub use message::{Failure, Known, Members, Message, Output, Part, Record, Request, Version};
 pub use session::{Guarantees, Session};

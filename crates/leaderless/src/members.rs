@@ -135,6 +135,9 @@ impl Leaderless {
             let record = Record::Left { given: self.counter.written };
             self.log.wrote(out.reached(), None, &record);
             out.persist(record);
+            if !self.fenced.is_empty() {
+                self.write_clock(out); // That record has taken the place of the one with the fences.
+            }
             self.sweep_on(now);
         }
         Ok(())

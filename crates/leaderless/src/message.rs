@@ -71,6 +71,8 @@ pub enum Message {
         known: Known,
         /// The owner that the receiver stands in for.
         owed: Option<NodeId>,
+        /// It is a write, from its coordinator (`fence`).
+        is_new: bool,
     },
     /// It is durable here.
     Stored {
@@ -83,6 +85,8 @@ pub enum Message {
         ticket: u64,
         /// The asker's clock: later writes have later stamps.
         stamp: Hybrid,
+        /// Unless some replica would not understand it.
+        fence: Option<crate::Fence>,
     },
     /// The answer.
     Owes {
@@ -209,9 +213,11 @@ wire_enum!(Message, version 1 {
     16 => Read { ticket, key, alone } if *alone,
     1 => Read { ticket, key, alone: absent },
     2 => Answer { ticket, known, ages },
-    3 => Store { ticket, key, known, owed },
+    17 => Store { ticket, key, known, owed, is_new } if *is_new,
+    3 => Store { ticket, key, known, owed, is_new: absent },
     4 => Stored { ticket },
-    5 => Owing { ticket, stamp },
+    18 => Owing { ticket, stamp, fence } if fence.is_some(),
+    5 => Owing { ticket, stamp, fence: absent },
     6 => Owes { ticket, hints, settled, horizon },
     7 => Compare { ticket, part, sum, stamp },
     8 => Compared { ticket, clock, settled, horizon, sums },
@@ -406,6 +412,8 @@ pub enum Record {
     },
     /// What a replica remembers beside keys and hints.
     Clock {
+        /// The writes that are taken from their coordinators no more.
+        fenced: Dots,
         /// All writes seen, but for those in later records.
         seen: Dots,
         /// Up to here it may have given dots.
@@ -420,7 +428,8 @@ pub enum Record {
 wire_enum!(Record, version 1 {
     1 => Key { key, known },
     2 => Hint { key, known, owed },
-    3 => Clock { seen, given },
+    5 => Clock { seen, given, fenced } if !fenced.is_empty(),
+    3 => Clock { seen, given, fenced: absent },
     4 => Left { given },
 });
 

@@ -41,7 +41,8 @@ impl Leaderless {
                 let kept = self.hints.is_kept(&place);
                 self.log.wrote(at, kept.then_some(Thing::Hint(place)), record);
             }
-            Record::Clock { seen, given } => {
+            Record::Clock { seen, given, fenced } => {
+                self.fenced.merge(fenced);
                 self.table.clock.merge(seen);
                 self.counter.recover(*given);
                 self.log.wrote(at, None, record);

@@ -77,7 +77,7 @@ impl Leaderless {
         } else {
             let (key, known) = (place.1.clone(), all.clone());
             // Early: what is repaired is durable elsewhere.
-            out.send_early(to, Message::Store { ticket, key, known, owed: None });
+            out.send_early(to, Message::Store { ticket, key, known, owed: None, is_new: false });
         }
     }
 

@@ -49,6 +49,9 @@ pub struct Leaderless {
     pub(crate) guests: NodeSet,
     pub(crate) stamp: Hybrid,
     pub(crate) trusts_clock: bool,
+    /// Whether it raises fences, and those that were raised here.
+    pub(crate) fences: bool,
+    pub(crate) fenced: Dots,
     pub(crate) counter: Counter,
     /// The last ticket given out.
     pub(crate) tickets: u64,
@@ -80,6 +83,8 @@ pub enum Ignored {
     NotAsked,
     /// A request that only an owner can meet, or for an owner that is none.
     NotAnOwner,
+    /// A write that its coordinator has long settled.
+    Fenced,
     /// No honest replica says this.
     Malformed,
 }
@@ -90,6 +95,7 @@ impl fmt::Display for Ignored {
             Ignored::Stranger => "it comes from a stranger",
             Ignored::NotAsked => "nobody asks",
             Ignored::NotAnOwner => "not an owner",
+            Ignored::Fenced => "fenced off",
             Ignored::Malformed => "malformed",
         })
     }
@@ -116,6 +122,8 @@ impl Leaderless {
             guests: NodeSet::new(),
             stamp: Hybrid::new(config.id),
             trusts_clock: true,
+            fences: true,
+            fenced: Dots::default(),
             counter: Counter::default(),
             // Answers to what an earlier life has asked are answers to nothing.
             tickets: rng.next_u64() >> 16,

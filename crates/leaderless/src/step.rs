@@ -112,13 +112,16 @@ impl Leaderless {
             Message::Answer { ticket, known, ages } => {
                 self.on_answer(now, from, (ticket, known, ages), out)
             }
-            Message::Store { ticket, key, known, owed } => {
+            Message::Store { known, is_new: true, .. } if self.is_fenced(from, &known) => {
+                Err(Ignored::Fenced)
+            }
+            Message::Store { ticket, key, known, owed, .. } => {
                 self.on_store(now, from, (ticket, &key, &known, owed), out)
             }
             Message::Stored { ticket } => self.on_stored(now, from, ticket, out),
-            Message::Owing { ticket, stamp } => {
+            Message::Owing { ticket, stamp, fence } => {
                 self.hear(now, stamp);
-                self.on_owing(from, ticket, out)
+                self.on_owing(from, (ticket, fence), out)
             }
             Message::Owes { ticket, hints, settled, horizon } => {
                 self.on_owes(now, from, (ticket, hints), (settled, horizon), out)

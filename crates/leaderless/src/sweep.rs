@@ -134,9 +134,12 @@ impl Leaderless {
     fn ask_for_hints(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         assert!(self.sweep.comparison.is_none(), "it compares before all have answered");
         let (ticket, stamp) = (self.sweep.ticket, self.stamp);
+        let fence = self.fences.then(|| self.fence());
+        let is_own = fence.as_ref().is_none_or(|fence| self.raise(fence, out));
+        assert!(is_own, "it disagrees with itself about the members");
         for id in self.sweep.waiting.iter() {
             // Early: a question promises nothing.
-            out.send_early(id, Message::Owing { ticket, stamp });
+            out.send_early(id, Message::Owing { ticket, stamp, fence: fence.clone() });
         }
         self.be_patient(now);
         if self.sweep.waiting.is_empty() {
@@ -154,13 +157,14 @@ impl Leaderless {
 
     /// An owner asks whether hints are held here.
     pub(crate) fn on_owing(
-        &self,
+        &mut self,
         from: NodeId,
-        ticket: u64,
+        (ticket, fence): (u64, Option<crate::Fence>),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
-        // What a retired owner knows is as good as a hint.
-        let hints = self.hints.len() as u64 + u64::from(self.is_retired());
+        let is_covered = fence.is_none_or(|fence| self.raise(&fence, out));
+        // What a retired owner knows is as good as a hint; so is what one knows whom the sweep passes over.
+        let hints = self.hints.len() as u64 + u64::from(self.is_retired() || !is_covered);
         let (settled, horizon) = self.outlook();
         out.send(from, Message::Owes { ticket, hints, settled, horizon });
         Ok(())

@@ -176,8 +176,13 @@ impl Leaderless {
                 self.take(now, to, (ticket, &place, &write, owed), out);
             } else {
                 let (key, known) = (place.1.clone(), write.clone());
-                // Early: the head of this file says why.
-                out.send_early(to, Message::Store { ticket, key, known, owed });
+                let store = Message::Store { ticket, key, known, owed, is_new: self.fences };
+                // Another's write must not outlast a crash here in a message only: no fence would stop it.
+                if write.standing.keys().any(|dot| dot.node != self.config.id) {
+                    out.send(to, store);
+                } else {
+                    out.send_early(to, store); // Early: the head of this file says why.
+                }
             }
         }
     }

@@ -16,6 +16,7 @@
 //! counts on from where it was ([`Clocks::steady`]).
 
 use crate::api::Event;
+use crate::catalog::Standing;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use protocol::Effects;
@@ -45,7 +46,7 @@ struct Peer {
     came: Instant,
     /// By how many microseconds it is ahead of the clock here, at least; below zero: behind it.
     ahead: i64,
-    /// It was within a leap of the clock here, which has not leapt since.
+    /// It was within a leap of the clock here.
     is_near: bool,
 }
 
@@ -55,6 +56,8 @@ pub(crate) struct Clocks {
     peers: BTreeMap<NodeId, Peer>,
     /// By how many microseconds the clock here is ahead of most others, if it is wrong.
     pub(crate) off: Option<i64>,
+    /// What the clock here showed last, and when.
+    read: Option<(WallClock, Instant)>,
     /// The last time that was believed, and when.
     believed: Option<(WallClock, Instant)>,
     /// By how many microseconds the clock here is ahead of what is believed.
@@ -80,8 +83,9 @@ impl Clocks {
         };
         let expected = self.believed.map_or(now.wall.0, count_on);
         let leap = micros(LEAP).unsigned_abs();
-        if now.wall.0.abs_diff(expected.saturating_add(self.withheld)) > leap {
-            self.peers.values_mut().for_each(|peer| peer.is_near = false);
+        let before = self.read.replace((now.wall, now.mono)).map_or(now.wall.0, count_on);
+        if now.wall.0.abs_diff(before) > leap {
+            self.peers.clear(); // They were measured against another time.
         }
         self.withheld = now.wall.0.saturating_sub(expected);
         if self.withheld <= leap {
@@ -97,18 +101,24 @@ impl Clocks {
 
     /// By how many microseconds the clock here is wrong, or has leapt unconfirmed.
     pub(crate) fn doubt(&self) -> Option<i64> {
-        self.off.or(i64::try_from(self.withheld).ok().filter(|it| *it > 0))
+        self.off.or(self.leapt())
     }
 
-    /// Believes the clock here if a majority shows the same; and the majority, if it has never agreed with them.
-    fn confirm(&mut self, now: Now, nodes: usize) {
+    fn leapt(&self) -> Option<i64> {
+        i64::try_from(self.withheld).ok().filter(|it| *it > 0)
+    }
+
+    /// Believes the clock here if a majority shows the same; and the majority, which finds it `off`, if it never has.
+    /// Answers whether the former.
+    fn confirm(&mut self, now: Now, nodes: usize, off: Option<i64>) -> bool {
         let near = 1 + self.peers.values().filter(|peer| peer.is_near).count();
         let shown = self.shown(now);
         if 2 * near > nodes {
             (self.believed, self.is_confirmed) = (Some((shown, now.mono)), true);
-        } else if let Some(off) = self.off.filter(|_| !self.is_confirmed) {
+        } else if let Some(off) = off.filter(|_| !self.is_confirmed) {
             self.believed = Some((WallClock(shown.0.saturating_sub_signed(off)), now.mono));
         }
+        2 * near > nodes
     }
 
     /// A peer says what its clock shows. Nothing follows until it answers to what this node has said.
@@ -159,14 +169,21 @@ impl Node {
         self.clocks.steady(now)
     }
 
+    /// One that was only invited may never tell the time.
+    fn clocks_in_all(&self) -> usize {
+        self.cluster.nodes.iter().filter(|(_, it)| it.standing != Standing::Invited).count()
+    }
+
     /// Looks whether the clock here is wrong, and tells the operator when that changes.
     pub(crate) fn look_at_clocks(&mut self, now: Now, holds: Duration, out: &mut Effects<Node>) {
-        let off = self.clocks.judge(now, self.cluster.nodes.len(), holds);
+        let nodes = self.clocks_in_all();
+        let off = self.clocks.judge(now, nodes, holds);
+        let is_confirmed = self.clocks.confirm(now, nodes, off);
+        let off = off.or(self.clocks.leapt().filter(|_| !is_confirmed));
         let off = off.filter(|_| !self.config.planted.is(Mutant::TrustClock));
         if off.is_some() != self.clocks.off.is_some() {
             Node::event(out, Event::Clock { ahead_ms: off.map(|micros| micros / 1000) });
         }
         self.clocks.off = off;
-        self.clocks.confirm(now, self.cluster.nodes.len());
     }
 }

@@ -34,8 +34,9 @@ pub(crate) const PERIOD: Duration = Duration::from_secs(10);
 const SLICE: usize = 10_000;
 /// At how many groups.
 const GROUPS: usize = 8;
-/// How long a move waits for sums, in election timeouts; and how often it asks, while those that came decide nothing.
-const VETTING: (u32, u8) = (3, 16);
+/// How long a move waits for sums at first, in election timeouts; and how often it asks, while those that came decide
+/// nothing. Each time it waits twice as long: a replica may be far behind with applying.
+const VETTING: (u32, u8) = (3, 4);
 
 /// A leader compares the replicas before a move changes the voters.
 #[derive(Clone, Copy, Debug, Default)]
@@ -137,7 +138,7 @@ impl Node {
         if asked > 0 && is_right || asked == VETTING.1 {
             return true;
         }
-        let until = now.mono + self.config.election.1 * VETTING.0;
+        let until = now.mono + self.config.election.1 * (VETTING.0 << asked);
         self.groups.get_mut(&id).expect("led here").compared.vetting =
             Vetting { cause, asked: asked + 1, until };
         self.ask_for_sums(now, id, out);

@@ -33,7 +33,7 @@
 //! | | users and contracts change only from what the gateway knew; no split into fewer replicas; |
 //! | | several owners of a partition leave |
 //! | 17 | strict entries: what one adds is bounded; scripts pay for all they do, and keep to `max-value`; |
-//! | | a node may leave while a move takes up all nodes |
+//! | | a node may leave while a move takes up all nodes; over quorums, late writes are fenced off |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -170,6 +170,8 @@ pub(crate) const FULL_SPLITS: u16 = 16;
 pub(crate) const IN_TURNS: u16 = 16;
 /// And entries that are strict.
 pub(crate) const STRICT: u16 = 17;
+/// And fences before gaps in clocks are closed.
+pub(crate) const FENCED_GAPS: u16 = 17;
 /// And a node that leaves while a move takes up all nodes.
 pub(crate) const LEAVE_AMID_MOVE: u16 = 17;
 /// And who is to lead.

@@ -174,7 +174,10 @@ impl Language for Words {
                 format!("hint of {} for {}: {}", text(key), who(owed), known(all))
             }
             Record::Left { given } => format!("no keys any more, dots up to {given}"),
-            Record::Clock { seen, given } => format!("clock [{seen}], dots up to {given}"),
+            Record::Clock { seen, given, fenced } if !fenced.is_empty() => {
+                format!("clock [{seen}], dots up to {given}, fenced [{fenced}]")
+            }
+            Record::Clock { seen, given, .. } => format!("clock [{seen}], dots up to {given}"),
         }
     }
 

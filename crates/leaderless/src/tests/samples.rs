@@ -29,10 +29,22 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
             known: known.clone(),
             ages: vec![(NodeId(2), Duration::from_millis(1500))],
         },
-        Message::Store { ticket, key: key.clone(), known: known.clone(), owed: None },
-        Message::Store { ticket, key: key.clone(), known: known.clone(), owed: Some(NodeId(2)) },
+        Message::Store {
+            ticket,
+            key: key.clone(),
+            known: known.clone(),
+            owed: None,
+            is_new: false,
+        },
+        Message::Store {
+            ticket,
+            key: key.clone(),
+            known: known.clone(),
+            owed: Some(NodeId(2)),
+            is_new: false,
+        },
         Message::Stored { ticket },
-        Message::Owing { ticket, stamp },
+        Message::Owing { ticket, stamp, fence: None },
         Message::Owes { ticket, hints: 3, settled, horizon: stamp },
         Message::Compare { ticket, part, sum: u64::MAX, stamp },
         Message::Compared { ticket, clock: clock.clone(), settled, horizon: stamp, sums: None },
@@ -56,7 +68,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
     let records = vec![
         Record::Key { key: key.clone(), known: known.clone() },
         Record::Hint { key, known, owed: vec![NodeId(2), NodeId(3)] },
-        Record::Clock { seen: clock, given: 1 << 16 },
+        Record::Clock { seen: clock, given: 1 << 16, fenced: Default::default() },
         Record::Left { given: 1 << 16 },
     ];
     (messages, records)
@@ -74,5 +86,11 @@ fn bytes_are_pinned() {
     let (clock, keys) = (Dots::default(), vec![(b"cart:7".as_slice().into(), Known::default())]);
     made.push(line(&Message::Listed { ticket, last: 1 << 50, clock, keys }));
     made.push(line(&Message::Read { ticket, key: b"cart:7".as_slice().into(), alone: true }));
+    let settled: Dots = [Dot { node: NodeId(1), count: 1 }].into_iter().collect();
+    made.push(line(&Record::Clock { seen: Dots::default(), given: 9, fenced: settled.clone() }));
+    let fence = Some(crate::Fence { settled, members: 7 });
+    made.push(line(&Message::Owing { ticket, stamp: Hybrid::default(), fence }));
+    let (key, known) = (b"cart:7".as_slice().into(), Known::default());
+    made.push(line(&Message::Store { ticket, key, known, owed: None, is_new: true }));
     golden::check(&made);
 }

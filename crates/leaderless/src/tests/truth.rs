@@ -72,12 +72,12 @@ impl Truth {
         self.writes.values().filter(move |write| write.key == *key && write.dot.is_some())
     }
 
-    /// By a write that lasts, or by one that such a write has seen in turn.
-    fn is_replaced(&self, key: &Bytes, dot: Dot) -> bool {
+    /// By a write that `counts`, or by one that such a write has seen in turn.
+    fn is_replaced(&self, key: &Bytes, dot: Dot, counts: impl Fn(&Wrote) -> bool) -> bool {
         let (mut gone, mut next) = (BTreeSet::from([dot]), std::vec![dot]);
         while let Some(dot) = next.pop() {
             for write in self.of(key).filter(|write| write.saw.contains(&dot)) {
-                if write.lasts {
+                if counts(write) {
                     return true;
                 }
                 let (by, _) = write.dot.expect("of says so");
@@ -96,7 +96,8 @@ impl Truth {
     pub(super) fn meets(&self, known: &Known, floor: &[Wrote]) {
         for write in floor {
             let (dot, _) = write.dot.expect("it was acknowledged");
-            let gone = || known.seen.contains(dot) && self.is_replaced(&write.key, dot);
+            let gone =
+                || known.seen.contains(dot) && self.is_replaced(&write.key, dot, |it| it.lasts);
             let buried = || known.seen.contains(dot) && write.deletes;
             let there = known.standing.contains_key(&dot) || gone() || buried();
             assert!(there, "a read misses {dot:?}, which was acknowledged: {known:?}");
@@ -117,7 +118,12 @@ impl Truth {
         for write in self.of(key).filter(|write| write.acked) {
             self.stays_dead(known, write);
         }
-        let left = self.of(key).filter(|w| w.acked && !self.is_replaced(key, w.dot.expect("of").0));
+        // To have been on a disk is not enough: what takes a value away stands in its place, unless it can be beaten.
+        let stands = |it: &Wrote| it.dot.is_some_and(|(dot, _)| known.standing.contains_key(&dot));
+        let counts = |it: &Wrote| it.lasts && (it.deletes || latest_wins || stands(it));
+        let left = self
+            .of(key)
+            .filter(|w| w.acked && !self.is_replaced(key, w.dot.expect("of").0, counts));
         let left: Vec<&Wrote> = left.collect();
         if !latest_wins {
             for write in left.iter().filter(|write| !write.deletes) {

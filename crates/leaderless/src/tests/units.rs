@@ -148,7 +148,7 @@ fn nonsense(prng: &mut Prng) -> Message {
             known,
             ages: std::vec![(NodeId(2), Duration::from_nanos(some))],
         },
-        2 => Message::Store { ticket, key, known, owed: Some(NodeId(1)) },
+        2 => Message::Store { ticket, key, known, owed: Some(NodeId(1)), is_new: false },
         3 => Message::Stored { ticket },
         4 => Message::Owes { ticket, hints: 0, settled, horizon: stamp },
         5 => Message::Compare { ticket, part, sum: 1, stamp },

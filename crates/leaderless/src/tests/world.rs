@@ -389,6 +389,14 @@ impl Trial {
 
     /// Judges what happened since the last call.
     fn judge(&mut self) {
+        // A write that waits for the disk may be replaced by one that does not, before it is in any message.
+        let cores = self.nodes.iter().filter_map(|id| self.world.core(*id));
+        for (_, operation) in cores.flat_map(|core| core.operations.iter()) {
+            if let crate::operation::Task::Spread { write, dot, .. } = &operation.task {
+                let version = &write.standing[dot];
+                self.truth.exists(number_of(version), (*dot, version.stamp), false);
+            }
+        }
         for event in std::mem::take(&mut self.world.events) {
             match event {
                 Event::Output(_, output) => self.output(&output),

@@ -413,8 +413,9 @@ impl Node {
         let Quorums { members, effects, said, parcels, .. } = &mut self.quorums;
         let Some(member) = members.get_mut(&id) else { return false };
         let (identity, vouching, logged) = (self.identity, &self.vouching, &mut self.logged);
-        let (info, trusts_clock) = (&member.info, self.clocks.is_confirmed);
-        let step = Step { now, identity, vouching, info, logged, said, parcels, trusts_clock };
+        let (info, trusts_clock, level) = (&member.info, self.clocks.is_confirmed, self.level);
+        let step =
+            Step { now, identity, vouching, info, logged, said, parcels, trusts_clock, level };
         let released = step.take(&mut member.core, word, effects, out);
         // It moves on with each answer; to ring early costs one look.
         member

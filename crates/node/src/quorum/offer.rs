@@ -93,7 +93,7 @@ pub(super) fn too_few(name: &str, least: usize) -> Reply {
 /// Nothing was written: it is safe to retry, and clients do.
 pub(super) fn wrong_clock(name: &str, ahead: i64) -> Reply {
     Reply::err(format!(
-        "CLUSTERDOWN the clock of this node is wrong by {} ms: it stamps no writes to keyspace {name} (CONFLICT lww); \
+        "CLUSTERDOWN the clock of this node is wrong by {} ms: it gives no time to writes to keyspace {name}; \
          ask another node",
         ahead / 1000
     ))

@@ -306,7 +306,7 @@ impl Node {
     ) -> impl Fn(&Item) -> Result<Plan, Reply> {
         let member = &self.quorums.members[&group];
         let keyspace = &member.info.keyspace;
-        let off = self.clocks.doubt().filter(|_| is_lww(keyspace.contract.conflict.as_ref()));
+        let (off, stamps) = (self.clocks.doubt(), is_lww(keyspace.contract.conflict.as_ref()));
         let (name, least) = (&keyspace.name, least_acks(&keyspace.contract));
         let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
         let is_full = self.is_quorum_full(group);
@@ -326,7 +326,8 @@ impl Node {
                 (Task::Walk(_), _) if self.level < crate::level::WALK => {
                     Err(not_offered("until all nodes speak feature level 3 this is", name))
                 }
-                (_, Some(off)) if plan.writes() => Err(wrong_clock(name, off)),
+                (Task::Set { expires: Some(_), .. }, Some(off)) => Err(wrong_clock(name, off)),
+                (_, Some(off)) if stamps && plan.writes() => Err(wrong_clock(name, off)),
                 (Task::Set { .. }, _) if is_full => Err(out_of_memory(item)),
                 _ => Ok(plan),
             }

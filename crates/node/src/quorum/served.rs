@@ -170,6 +170,7 @@ pub(super) struct Step<'a> {
     pub(super) said: &'a mut VecDeque<(GroupId, Said)>,
     pub(super) parcels: &'a mut VecDeque<Parcel>,
     pub(super) trusts_clock: bool,
+    pub(super) level: u16,
 }
 
 impl Step<'_> {
@@ -184,6 +185,7 @@ impl Step<'_> {
         match (core, word) {
             (Core::Versions(core), Word::Versions(input)) => {
                 core.trust_clock(self.trusts_clock);
+                core.set_fences(self.level >= crate::level::FENCED_GAPS);
                 self.step(core, input, &mut effects.versions.0, out)
             }
             (Core::Registers(core), Word::Registers(input)) => {

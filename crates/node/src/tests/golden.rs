@@ -362,7 +362,11 @@ fn records() -> Vec<(&'static str, Record)> {
         lost: vec![lost],
     };
     let register = abd::Record::Register { key: bytes("k"), version: abd::Version::default() };
-    let clock = leaderless::Record::Clock { seen: Default::default(), given: 2 };
+    let clock = leaderless::Record::Clock {
+        seen: Default::default(),
+        given: 2,
+        fenced: Default::default(),
+    };
     let founders = [(1, vec![NodeId(1), NodeId(2), NodeId(3)])].into();
     let moves = Moves { founders, gone: [(1, NodeId(3))].into() };
     let founding = Founding { nodes: vec![NodeId(1)], contract: Contract::default() };

@@ -197,6 +197,7 @@ fn trial(seed: u64) -> Result<(), String> {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "which seeds to run")]
 fn nodes_that_are_lost_amid_any_change_are_replaced() {
     let seeds = std::env::var("SEEDS").unwrap_or("0..100".into());
     let (from, to) = seeds.split_once("..").expect("such as 0..100");

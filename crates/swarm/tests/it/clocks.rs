@@ -39,6 +39,7 @@ fn whose_clock_is_wrong_leads_nothing_and_stamps_nothing() {
     assert!(refused.starts_with("-CLUSTERDOWN the clock of this node is wrong by "), "{refused}");
     assert_eq!(cluster.ask(leader, "SET last:1 y"), "+OK");
     assert_eq!(cluster.ask(wrong, "GET last:1"), "$1 y");
+    assert!(cluster.ask(wrong, "SET cart:1 x EX 5").starts_with("-CLUSTERDOWN the clock"));
     cluster.world.apply(&Fault::ClockJump(wrong, -10_000_000));
     cluster.pass(Duration::from_secs(10));
     assert_eq!(cluster.ask(wrong, "SET last:1 x"), "+OK");

@@ -1,0 +1,65 @@
+//! Before a gap in a clock is closed (`clean`), the writes in it are fenced off at every replica.
+//!
+//! One that turned up afterwards would count as replaced, and still remove what it had replaced itself: an
+//! acknowledged value would go, with nothing in its place. So a sweep tells everybody which gaps it may close. Who
+//! answers has written down that it takes no such write from its coordinator any more. What it took before is a hint,
+//! or is fetched by that very sweep; unless it owns keys and the sweeper does not know, so the two compare members.
+
+use crate::{Known, Leaderless};
+use clock::Dots;
+use core::hash::Hasher;
+use protocol::{Digest, Effects, NodeId};
+use wire::wire_struct;
+
+/// What a sweep that may close gaps asks of everybody.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fence {
+    /// Their coordinators wait for none of these any more. Only of those in whose dots the sweeper has a gap.
+    pub settled: Dots,
+    /// A digest of whom the sweeper compares itself with, and whom else it asks.
+    pub members: u64,
+}
+wire_struct!(Fence { settled, members });
+
+impl Leaderless {
+    /// Whether all replicas understand fences. Without them gaps are closed all the same.
+    pub fn set_fences(&mut self, fences: bool) {
+        self.fences = fences;
+    }
+
+    /// For the sweep that is under way.
+    pub(crate) fn fence(&self) -> Fence {
+        let mut settled = Dots::default();
+        for (id, upto) in self.sweep.last.iter().flat_map(|last| &last.settled) {
+            let mut all = Dots::default();
+            all.fill(*id, 0, *upto);
+            if !self.table.clock.covers(&all) {
+                settled.merge(&all);
+            }
+        }
+        Fence { settled, members: self.members_digest() }
+    }
+
+    fn members_digest(&self) -> u64 {
+        let mut digest = Digest::default();
+        for part in [&self.config.keepers(), &self.config.others] {
+            digest.write(&wire::encode(&part.iter().collect::<alloc::vec::Vec<_>>()));
+        }
+        digest.finish()
+    }
+
+    /// Writes a fence down; whether its sweep covers all that are members here.
+    pub(crate) fn raise(&mut self, fence: &Fence, out: &mut Effects<Leaderless>) -> bool {
+        if !self.fenced.covers(&fence.settled) {
+            self.fenced.merge(&fence.settled);
+            self.write_clock(out);
+        }
+        fence.members == self.members_digest()
+    }
+
+    /// Whether a write comes too late from its coordinator, whose newest dot in it is its own.
+    pub(crate) fn is_fenced(&self, coordinator: NodeId, write: &Known) -> bool {
+        let own = write.standing.keys().filter(|dot| dot.node == coordinator).max();
+        own.is_some_and(|dot| self.fenced.contains(*dot))
+    }
+}
