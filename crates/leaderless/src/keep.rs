@@ -6,6 +6,11 @@ use crate::{Known, Leaderless, Record};
 use protocol::{Effects, Now};
 
 impl Leaderless {
+    /// When the log is durable up to there, so is all that is known here of a key.
+    pub(crate) fn records_end(&self, place: &Place) -> protocol::Position {
+        self.log.end_for(self.table.held(place).and_then(|it| it.at))
+    }
+
     /// Merges into the table, and persists what came of it.
     pub(crate) fn keep(
         &mut self,

@@ -42,6 +42,8 @@ pub(crate) enum Task {
         need: usize,
         write: Known,
         dot: Dot,
+        /// It leaves once the log is durable up to here.
+        rests_on: protocol::Position,
         replaced: usize,
         /// Who has it.
         acks: NodeSet,

@@ -111,9 +111,8 @@ impl Leaderless {
         out: &mut Effects<Leaderless>,
     ) {
         assert!(self.log.end() <= out.reached(), "a record that was not persisted");
-        let is_durable = self.log.end() <= out.durable()
-            || alone
-                && self.log.end_for(self.table.held(place).and_then(|it| it.at)) <= out.durable();
+        let is_durable =
+            self.log.end() <= out.durable() || alone && self.records_end(place) <= out.durable();
         let answer = Message::Answer { ticket, known: self.known(place), ages: self.ages(now) };
         if is_durable || self.config.planted.is(Mutant::AnswerBeforeSync) {
             // Early: a crash takes nothing away that it rests on.

@@ -36,7 +36,7 @@ impl Leaderless {
             let holders = having(|known, all| {
                 all.standing.keys().all(|dot| known.standing.contains_key(dot))
             });
-            // Early: all of it is durable where it comes from.
+            // Early: all of it is durable where it comes from, but for a hint here that nobody was promised yet.
             return out.output_early(Output::Read { context, known: all, holders, age });
         }
         assert!(!self.config.sloppy, "who stands in for an owner is not asked again");
@@ -55,7 +55,9 @@ impl Leaderless {
         (heard, all): (&BTreeMap<NodeId, Known>, &Known),
         out: &mut Effects<Leaderless>,
     ) {
-        if self.config.planted.is(Mutant::SkipReadRepair) {
+        // A hint that a crash may yet take must not live on in a repair, which no fence stops.
+        let is_unsure = self.hints.is_kept(place) && self.records_end(place) > out.durable();
+        if is_unsure || self.config.planted.is(Mutant::SkipReadRepair) {
             return;
         }
         for (id, known) in heard {

@@ -110,10 +110,14 @@ impl Leaderless {
         assert!(dot.node == self.config.id, "another's dot");
         assert!(write.seen.contains(dot), "a write that has not seen itself");
         let missing = self.config.keepers().iter().map(|id| (id, None)).collect();
+        // Another's write must not outlast a crash here in a message only: no fence would stop it.
+        let carries = self.fences && write.standing.keys().any(|it| it.node != dot.node);
+        let rests_on = if carries { self.records_end(&place) } else { Default::default() };
         let task = Task::Spread {
             need,
             write,
             dot,
+            rests_on,
             replaced,
             acks: NodeSet::new(),
             missing,
@@ -156,7 +160,13 @@ impl Leaderless {
         let mut order = if self.silent.is_empty() { Vec::new() } else { self.preference(now) };
         order.retain(|id| !self.config.owners.contains(*id) && !self.silent.contains(id));
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
-        let Task::Spread { write, missing, acks, .. } = &mut operation.task else { return };
+        let Task::Spread { write, missing, acks, rests_on, .. } = &mut operation.task else {
+            return;
+        };
+        let waits = *rests_on > out.durable();
+        if waits && !operation.asked.is_empty() {
+            return; // The first copies have not left yet.
+        }
         order.retain(|id| !acks.contains(*id) && !missing.values().any(|by| *by == Some(*id)));
         let mut free = order.into_iter();
         let mut sends: Vec<(NodeId, Option<NodeId>)> = Vec::new();
@@ -177,8 +187,7 @@ impl Leaderless {
             } else {
                 let (key, known) = (place.1.clone(), write.clone());
                 let store = Message::Store { ticket, key, known, owed, is_new: self.fences };
-                // Another's write must not outlast a crash here in a message only: no fence would stop it.
-                if write.standing.keys().any(|dot| dot.node != self.config.id) {
+                if waits {
                     out.send(to, store);
                 } else {
                     out.send_early(to, store); // Early: the head of this file says why.
@@ -259,8 +268,9 @@ impl Leaderless {
             return self.on_repaired(from, ticket, out);
         }
         let context = operation.context;
-        let Task::Spread { need, write, dot, replaced, acks, missing, begun, had, answered } =
-            &mut operation.task
+        let Task::Spread {
+            need, write, dot, replaced, acks, missing, begun, had, answered, ..
+        } = &mut operation.task
         else {
             return Err(Ignored::Malformed);
         };

@@ -48,6 +48,13 @@ impl Truth {
             before.is_none_or(|before| before == number),
             "{before:?} and {number} are {dot:?}"
         );
+        // Of two writes of one step the later may be seen first.
+        let is_later = |it: &Wrote| it.dot.is_some_and(|(it, _)| it.node == dot.node && it > dot);
+        if before.is_none() {
+            let blind =
+                self.writes.values_mut().filter(|it| it.blind && it.key == key && is_later(it));
+            blind.for_each(|write| _ = write.saw.insert(dot));
+        }
         if self.writes[&number].blind && before.is_none() {
             // It replaces at most what there was.
             let others = self.writes.values().filter(|write| write.key == key);

@@ -48,6 +48,7 @@ fn of_versions(message: &Versions, is_early: bool) -> Option<(Kind, u64)> {
     Some(match *message {
         Versions::Read { ticket, .. } => (Kind::Question, ticket),
         Versions::Answer { ticket, .. } => (Kind::Answer, ticket),
+        Versions::Store { ticket, is_new: true, .. } => (Kind::Copy, ticket),
         // A hint leaves only when it is durable.
         Versions::Store { ticket, .. } => (if is_early { Kind::Copy } else { Kind::Piece }, ticket),
         Versions::Fetched { .. } => (Kind::Piece, 0),
