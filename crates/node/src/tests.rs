@@ -17,7 +17,6 @@ mod clients;
 mod cluster;
 mod commands;
 mod compare;
-mod crossings;
 mod deals;
 mod detours;
 mod disks;
@@ -480,4 +479,38 @@ fn idle_groups_say_nothing_and_wake() {
         trio.turn();
     }
     assert!((0..3).any(|n| n != leader && leads(&trio, n, group)), "nobody missed the leader");
+}
+
+impl Trio {
+    /// At the newest level, and with these commands done.
+    fn after(lines: &[&str]) -> Trio {
+        let mut trio = Trio::with(256 << 10, |n| Config { misses: (0, 1), ..config(n) });
+        trio.turns(2_000);
+        trio.does(lines);
+        trio
+    }
+
+    /// Through the first node, each with time to take effect.
+    #[track_caller]
+    fn does(&mut self, lines: &[&str]) {
+        for line in lines {
+            let said = self.run(0, 2, &[line]);
+            assert!(!said.starts_with('-'), "{line}: {said}");
+            self.turns(1_500);
+        }
+    }
+
+    /// The third node misses these commands, and is back this very moment.
+    fn without_the_third(&mut self, lines: &[&str]) {
+        self.cut = Some(NodeId(3));
+        self.turns(2_000);
+        self.does(lines);
+        self.cut = None;
+    }
+
+    /// It stays behind in the catalog, which decides nothing more.
+    fn stop_the_catalog(&mut self) {
+        self.loses = |it| matches!(it, crate::Content::Raft { group: crate::CATALOG_GROUP, .. });
+        self.turns(2_000);
+    }
 }

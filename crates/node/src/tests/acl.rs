@@ -252,3 +252,52 @@ fn atoll_reaches_no_key_that_its_user_may_not() {
     assert_eq!(trio.run(0, 2, &["ATOLL REBUILD default"]), KEY);
     assert_eq!(trio.run(0, 2, &["ATOLL BEATEN cart REPLAY x"]), KEY);
 }
+
+#[test]
+fn rules_for_one_user_at_two_nodes_both_count() {
+    let mut trio = Trio::after(&["ACL SETUSER u on >leaked >kept"]);
+    trio.commands(0, 1, &["ACL SETUSER u <leaked"]);
+    trio.commands(1, 1, &["ACL SETUSER u +ping"]);
+    trio.commands(2, 1, &["ACL SETUSER u +echo"]);
+    trio.turns(500);
+    assert!(trio.run(0, 1, &["AUTH u leaked"]).starts_with("-WRONGPASS"));
+    assert_eq!(trio.run(0, 1, &["AUTH u kept", "PING", "ECHO a"]), "+OK +PONG $1 a");
+}
+
+#[test]
+fn a_node_that_is_behind_undoes_what_it_has_not_heard_of() {
+    let mut trio = Trio::after(&["CONFIG SET notify-keyspace-events Ex"]);
+    trio.without_the_third(&["ACL SETUSER u on nopass"]);
+    assert_eq!(trio.run(2, 1, &["ACL DELUSER u"]), ":1");
+    trio.without_the_third(&["CONFIG SET notify-keyspace-events Kg"]);
+    assert_eq!(trio.run(2, 1, &["CONFIG SET notify-keyspace-events Ex"]), "+OK");
+    trio.turns(1_000);
+    assert!(trio.run(0, 1, &["CONFIG GET notify-keyspace-events"]).ends_with("xE"));
+}
+
+#[test]
+fn a_user_that_is_made_anew_has_none_of_the_old_connections() {
+    let mut trio = Trio::after(&["ACL SETUSER u on >old +@all"]);
+    assert_eq!(trio.run(2, 1, &["AUTH u old"]), "+OK");
+    trio.without_the_third(&["ACL DELUSER u", "ACL SETUSER u on >new +@all"]);
+    trio.turns(2_000);
+    assert!(!trio.run(2, 2, &["CLIENT LIST"]).contains("user=u"));
+}
+
+#[test]
+fn a_node_that_has_just_joined_allows_no_more_than_others() {
+    let mut trio = Trio::after(&["SET a 1", "ACL SETUSER default -get"]);
+    trio.join(0);
+    assert!(trio.run(3, 1, &["GET a"]).starts_with("-NOPERM"));
+}
+
+#[test]
+fn a_password_that_is_configured_later_keeps_strangers_out() {
+    let mut trio = Trio::after(&["ACL SETUSER default -flushall"]);
+    let mut config = config(1);
+    config.clients.requirepass = Some("secret".into());
+    trio.start_again(0, config);
+    assert!(trio.run(0, 1, &["GET a"]).starts_with("-NOAUTH"));
+    assert!(trio.run(0, 1, &["AUTH default guess"]).starts_with("-WRONGPASS"));
+    assert_eq!(trio.run(0, 1, &["AUTH secret"]), "+OK");
+}

@@ -1,8 +1,10 @@
 //! Keyspaces that are dropped, and contracts that change.
 
+use super::placement::cluster;
 use super::{Trio, config};
 use crate::contract::Reads;
 use crate::{CATALOG_GROUP, Config, ConnId, Content, Request};
+use stdx::Duration;
 use stdx::{Mutant, NodeId, Planted};
 
 #[test]
@@ -145,4 +147,29 @@ fn a_drop_outlives_a_start() {
         assert_eq!(trio.run(n, 1, &["KEYSPACE LIST"]), "*1 $7 default");
         assert_eq!(trio.nodes[n].0.core().groups().count(), 2);
     }
+}
+
+#[test]
+fn clauses_that_are_altered_at_once_both_count() {
+    let mut trio = Trio::after(&["KEYSPACE CREATE a READS lease DRIFT=500ppm"]);
+    trio.commands(0, 1, &["KEYSPACE ALTER a READS index"]);
+    trio.commands(0, 2, &["KEYSPACE ALTER a ZONE eu"]);
+    trio.turns(500);
+    let said = trio.run(0, 1, &["KEYSPACE SHOW a"]);
+    assert!(said.contains("ZONE eu") && !said.contains("READS lease"), "{said}");
+}
+
+#[test]
+fn more_replicas_come_though_their_node_restarts() {
+    let replace_after = Some(Duration::from_secs(600));
+    let mut cluster = cluster(&[""; 3], move |it| Config { rebalance: false, replace_after, ..it });
+    cluster.does("KEYSPACE CREATE a REPLICATION raft N=1");
+    cluster.says("KEYSPACE MOVE a TO 1");
+    cluster.comes_to_rest();
+    cluster.crash(2);
+    cluster.does("KEYSPACE ALTER a REPLICATION raft N=3");
+    cluster.pass(20_000);
+    cluster.start(2);
+    cluster.comes_to_rest();
+    assert!(cluster.says("KEYSPACE SHOW a").contains("N=3"));
 }

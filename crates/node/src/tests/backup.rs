@@ -686,3 +686,11 @@ fn a_restore_does_not_go_on_behind_what_another_has_cleared_away() {
     assert!(trio.run(0, 1, &["ATOLL RESTORE CHUNK default 8 0 0 x"]).starts_with("-ERR"));
     assert!(trio.call(0, 1, pieces[1].clone()).is_error());
 }
+
+#[test]
+fn a_seal_that_comes_after_its_restore_closes_nothing() {
+    let mut trio = Trio::after(&[]);
+    let seal = crate::catalog::Change::Seal { epoch: trio.nodes[0].0.core().catalog().epoch };
+    trio.does(&["ATOLL RESTORE CLOSE default", "ATOLL RESTORE OPEN default"]);
+    assert!(trio.nodes[0].0.core().catalog().has_overtaken(&seal));
+}

@@ -84,3 +84,28 @@ fn all_commands_are_in_the_docs() {
         assert!(now == then, "docs/commands.md is of another table: UPDATE=1 and read the diff");
     }
 }
+
+#[test]
+fn a_node_that_has_missed_a_keyspace_does_not_answer_for_it() {
+    for line in ["FLUSHALL", "KEYS acct:*", "SCAN 0 MATCH acct:*"] {
+        let mut trio = Trio::after(&[]);
+        trio.without_the_third(&["KEYSPACE CREATE acct", "SET acct:1 x"]);
+        trio.stop_the_catalog();
+        let said = trio.run(2, 1, &[line]);
+        assert!(said.starts_with("-CLUSTERDOWN"), "{line}: {said}");
+        assert!(trio.run(2, 1, &["MULTI", line, "EXEC"]).starts_with("+OK +QUEUED -"), "{line}");
+        assert!(trio.run(2, 1, &["KEYSPACE SHOW default"]).contains("unconfirmed"));
+        trio.loses = |_| false;
+        assert!(!trio.run(2, 1, &["KEYSPACE SHOW default"]).contains("unconfirmed"));
+    }
+}
+
+#[test]
+fn a_transaction_that_has_lost_a_command_to_its_deadline_is_not_executed() {
+    let mut trio = Trio::after(&[]);
+    trio.join(0);
+    trio.cut = Some(NodeId(4));
+    assert!(trio.run(3, 1, &["MULTI", "DECR a"]).starts_with("+OK -CLUSTERDOWN"));
+    trio.cut = None;
+    assert!(trio.run(3, 1, &["INCR b", "EXEC"]).contains("-EXECABORT"));
+}

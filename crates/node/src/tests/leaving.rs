@@ -1,6 +1,8 @@
 //! Nodes that leave, that are replaced, and that come back too late.
 
 use super::nodes::{joiner, newcomer};
+use super::placement::cluster;
+use super::quorums::DECLARE;
 use super::*;
 use crate::{CATALOG_GROUP, DEFAULT_GROUP, Newcomer, OpenError};
 use stdx::Mutant;
@@ -266,4 +268,45 @@ fn replicas_are_spread_evenly_on_demand() {
     trio.settled();
     trio.turns(500);
     assert_eq!(loads(&trio), [6, 6, 6, 6]);
+}
+
+#[test]
+fn to_stay_is_not_to_leave_and_a_plan_says_what_it_leaves_undone() {
+    let mut cluster = cluster(&[""; 4], |it| Config { rebalance: false, ..it });
+    assert!(cluster.says("NODE LEAVE CANCEL").contains("not about to leave"));
+    cluster.crash(3);
+    cluster.pass(15_000);
+    let said = cluster.says("NODE DECOMMISSION 2 DRYRUN");
+    assert!(said.contains("1 that cannot move yet, such as default"), "{said}");
+    cluster.does("NODE DECOMMISSION 2");
+    assert!(cluster.says("NODE REPLACE 4 BY 2").contains("leaving itself"));
+}
+
+#[test]
+fn two_owners_of_five_that_are_lost_are_replaced() {
+    let mut cluster = cluster(&[""; 7], |it| Config { rebalance: false, ..it });
+    cluster.does(&format!("{DECLARE} N=5 R=3 W=3 CONFLICT lww"));
+    cluster.fill("cart", 10);
+    let owns = |cluster: &leaders::Cluster, node| {
+        cluster.core(0).catalog().get("cart").unwrap().partitions[0]
+            .replica_on(NodeId(node))
+            .is_some()
+    };
+    let lost: Vec<u64> = (4..=7).filter(|node| owns(&cluster, *node)).take(2).collect();
+    lost.iter().for_each(|node| cluster.crash(*node as usize - 1));
+    cluster.pass(15_000);
+    lost.iter().for_each(|node| cluster.does(&format!("NODE DECOMMISSION {node}")));
+    cluster.pass(20_000);
+    assert!(lost.iter().all(|node| !owns(&cluster, *node)));
+    assert_eq!(cluster.says("ATOLL WITH R=5 STRLEN cart:007"), ":500");
+}
+
+#[test]
+fn the_target_of_a_move_is_given_up_like_any_node() {
+    let replace_after = Some(Duration::from_secs(20));
+    let mut cluster = cluster(&[""; 4], move |it| Config { rebalance: false, replace_after, ..it });
+    cluster.crash(3);
+    cluster.does("KEYSPACE MOVE default TO 1,2,4");
+    cluster.pass(60_000);
+    assert_eq!(cluster.core(0).catalog().nodes().len(), 3);
 }

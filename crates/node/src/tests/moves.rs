@@ -1,6 +1,7 @@
 //! Keyspaces that move: by command, while they are served; what is refused; what a node finds that starts again.
 
 use super::hostile::small;
+use super::placement::cluster;
 use super::{Trio, config};
 use crate::{CATALOG_GROUP, Config, ConnId, DEFAULT_GROUP, GroupId, Request};
 use stdx::{Mutant, NodeId, Planted};
@@ -253,4 +254,17 @@ fn the_head_of_a_snapshot_is_no_ground_for_an_estimate() {
     };
     assert_eq!(after(240).to_string(), "0 of 200 MiB sent to node 3");
     assert_eq!(after(50 << 20).to_string(), "50 of 200 MiB sent to node 3, about 4 s left");
+}
+
+#[test]
+fn a_move_without_a_majority_holds_up_no_other() {
+    let mut cluster = cluster(&[""; 5], |it| Config { rebalance: false, ..it });
+    cluster.does("KEYSPACE CREATE a REPLICATION raft N=1");
+    cluster.says("KEYSPACE MOVE a TO 5");
+    cluster.comes_to_rest();
+    cluster.crash(4);
+    cluster.does("KEYSPACE MOVE a TO 4"); // Nobody misses it yet.
+    cluster.does("NODE DECOMMISSION 2");
+    cluster.pass(30_000);
+    assert!(!cluster.core(0).catalog().holds_any(NodeId(2)));
 }

@@ -1,5 +1,6 @@
 //! Nodes that join a cluster that runs.
 
+use super::placement::cluster;
 use super::*;
 use crate::catalog::Standing;
 use crate::{
@@ -314,4 +315,29 @@ fn a_newcomer_that_knows_only_the_founders_writes_them_with_its_base() {
     let mut out = protocol::Effects::new(trio.nodes[3].0.durable());
     trio.nodes[3].0.core().clone().write_base(&mut out);
     assert!(out.drain().records.any(|it| matches!(it, crate::message::Record::Cluster(_))));
+}
+
+#[test]
+fn founders_do_not_come_or_go_by_the_configuration() {
+    let (trio, mut config) = (Trio::after(&[]), config(1));
+    config.members.truncate(1);
+    let log = LogConfig { segment_bytes: 256 << 10, ..LogConfig::default() };
+    let refused = crate::open(trio.disk(0), log, config, Now::default(), Prng::new(1)).err();
+    assert!(refused.unwrap().to_string().contains("founded by nodes 1, 2, 3"));
+}
+
+#[test]
+fn a_node_that_hears_nobody_at_its_new_address_tells_it() {
+    let mut cluster = cluster(&["a", "b", "c"], |it| it);
+    cluster.cut = vec![(NodeId(1), NodeId(3)), (NodeId(2), NodeId(3))];
+    // A mistake, and back.
+    for at in [9, 3] {
+        let mut moved = (cluster.configure)(3);
+        moved.members[2].address = address(at);
+        cluster.crash(2);
+        cluster.configure = Box::new(move |_| moved.clone());
+        cluster.start(2);
+        cluster.pass(15_000);
+        assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(at).peer);
+    }
 }

@@ -3,6 +3,7 @@
 
 use super::*;
 
+pub(super) const DECLARE: &str = "KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum";
 const CART: &str =
     "KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2 CONFLICT siblings";
 
@@ -412,4 +413,46 @@ fn short_keys_count_for_what_they_take_in_memory_until_they_are_dropped() {
         trio.turns(3_000);
         assert_eq!(used(&trio), before);
     }
+}
+
+#[test]
+fn a_write_that_one_keyspace_refuses_does_not_deny_what_another_did() {
+    let mut trio = Trio::after(&["KEYSPACE CREATE reg REPLICATION abd", "SET a 1"]);
+    let said = trio.run(0, 1, &["UNLINK a reg:b"]);
+    assert!(said.starts_with("-UNKNOWN outcome: done for some"), "{said}");
+}
+
+#[test]
+fn over_quorums_commands_mean_what_they_do_elsewhere_or_are_refused() {
+    let mut trio =
+        Trio::after(&[&format!("{DECLARE} N=3 R=2 W=2 CONFLICT lww PARTITIONS 2"), "SET cart:1 x"]);
+    trio.run(0, 1, &["SELECT cart"]);
+    for line in ["FLUSHDB other", "FLUSHALL typo"] {
+        assert_eq!(trio.run(0, 1, &[line, "GET cart:1"]), "-ERR syntax error $1 x");
+    }
+    assert_eq!(trio.run(0, 1, &["ATOLL WITH R=3 RANDOMKEY"]), "$6 cart:1");
+    assert!(
+        trio.run(0, 1, &["EVAL_RO return(redis.call('get','cart:1')) 1 cart:2"])
+            .starts_with("-ERR")
+    );
+}
+
+#[test]
+fn an_owner_that_is_behind_flushes_what_it_has_missed() {
+    let mut trio = Trio::after(&[&format!("{DECLARE} N=3 R=2 W=2 CONFLICT siblings")]);
+    trio.without_the_third(&["SET cart:1 x", "PING", "PING", "PING", "PING"]);
+    assert_eq!(trio.run(2, 1, &["SELECT cart", "FLUSHDB", "GET cart:1"]), "+OK +OK $-1");
+}
+
+#[test]
+fn a_write_that_lost_is_replayed_where_its_key_is_now_and_still_expires() {
+    let create = format!("{DECLARE} N=3 R=2 W=2 CONFLICT lww");
+    let mut trio = Trio::after(&[&create, "ATOLL WITH CONTEXT=- SET cart:z milk EX 1000"]);
+    trio.does(&["ATOLL WITH CONTEXT=- SET cart:z eggs", "SET cart:z bread"]);
+    let lost = trio.run(0, 1, &["ATOLL BEATEN cart"]);
+    trio.does(&["KEYSPACE SPLIT cart AT m"]);
+    trio.resharded();
+    let replay = format!("ATOLL BEATEN cart REPLAY {}", lost.split(' ').nth(4).unwrap());
+    let said = trio.run(0, 1, &[&replay, "GET cart:z", "TTL cart:z"]);
+    assert!(said.starts_with("+OK $4 milk :9"), "{said}");
 }

@@ -1,8 +1,10 @@
 //! Partitions that are split, joined and given names, while they are served.
 
+use super::placement::cluster;
 use super::{Trio, config};
 use crate::{Body, CATALOG_GROUP, Config, Item, Machine, Operation, Proposal};
 use alloc::collections::{BTreeMap, BTreeSet};
+use stdx::NodeId;
 use stdx::{Mutant, Planted, WallClock};
 use wire::resp::Reply;
 
@@ -379,4 +381,74 @@ fn the_last_partition_is_backed_up_under_the_name_of_its_keyspace() {
     }
     let said = trio.run(0, 1, &["ATOLL BACKUP BEGIN r"]);
     assert!(said.contains("keyspace $1 r "), "{said}");
+}
+
+#[test]
+fn a_split_waits_for_as_many_nodes_as_it_has_replicas() {
+    let mut trio = Trio::after(&[]);
+    trio.cut = Some(NodeId(3));
+    trio.turns(15_000);
+    let heir = crate::Newcomer { replaces: Some(NodeId(3)), ..super::nodes::newcomer(4, 1_004) };
+    trio.ask_to_join(0, heir).unwrap();
+    let said = trio.run(0, 1, &["KEYSPACE SPLIT default AT m"]);
+    assert!(said.contains("more replicas than the 2 nodes"), "{said}");
+    assert!(
+        trio.run(0, 1, &["KEYSPACE CREATE a"]).starts_with("-ERR N=3"),
+        "and so does a new keyspace"
+    );
+    let said = trio.run(0, 1, &["KEYSPACE EXPLAIN default 3"]);
+    assert!(!said.starts_with('-'), "who leaves still votes: {said}");
+}
+
+/// A keyspace that is being split, for many seconds.
+fn splitting(first: &[&str], name: &str) -> super::leaders::Cluster {
+    let mut cluster = cluster(&[""; 3], |it| Config { transfer_rate: 8 << 10, ..it });
+    first.iter().for_each(|line| cluster.does(line));
+    cluster.fill(name, 300);
+    cluster.does(&format!("KEYSPACE SPLIT {name} AT 001"));
+    cluster.pass(1_000);
+    cluster
+}
+
+#[test]
+fn a_split_is_given_up_without_its_new_partition() {
+    let mut cluster = splitting(&["KEYSPACE CREATE a REPLICATION raft N=1"], "a");
+    let partitions = &cluster.core(0).catalog().get("a").unwrap().partitions;
+    let [old, new] = [0, 1].map(|nth| partitions[nth].members[0].1.0 as usize - 1);
+    cluster.crash(new);
+    assert_eq!(cluster.says_at(old, "KEYSPACE SPLIT a CANCEL"), "+OK");
+    cluster.pass(3_000);
+    assert!(super::placement::rests(cluster.core(old)));
+    assert!(cluster.core(old).gateway.ops.is_empty());
+    assert!(cluster.says_at(old, "KEYS a:*").starts_with("*300"));
+}
+
+#[test]
+fn a_declaration_that_must_wait_for_a_split_keeps_no_key_waiting() {
+    let mut cluster = splitting(&["SET user:1 x"], "default");
+    let said = cluster.says("KEYSPACE CREATE user");
+    assert!(said.starts_with("-CLUSTERDOWN") && said.contains("on their way"), "{said}");
+    assert_eq!(cluster.says("GET user:1"), "$1 x");
+}
+
+#[test]
+fn a_key_that_is_being_copied_expires_once() {
+    let sets = (0..20).map(|key| format!("SET brief{key} 1 EX 12")).collect::<Vec<_>>();
+    let mut cluster = splitting(&sets.iter().map(String::as_str).collect::<Vec<_>>(), "default");
+    cluster.does("CONFIG SET notify-keyspace-events Ex");
+    cluster.says_at(1, "SUBSCRIBE __keyevent@0__:expired");
+    cluster.pass(13_000);
+    assert_eq!(cluster.heard[1].matches("brief").count(), 20);
+}
+
+#[test]
+fn a_partition_with_copies_of_keys_is_not_backed_up_and_forgets_them_if_the_merge_is_given_up() {
+    let mut cluster = splitting(&[], "default");
+    cluster.comes_to_rest();
+    cluster.does("KEYSPACE MERGE default AT 001");
+    cluster.pass(3_000);
+    assert!(cluster.says("ATOLL BACKUP BEGIN default/0").ends_with("are changing hands"));
+    cluster.does("KEYSPACE MERGE default CANCEL");
+    cluster.comes_to_rest();
+    assert_eq!(cluster.says("DBSIZE"), ":300");
 }

@@ -1,6 +1,7 @@
 //! Scripts through the nodes: their digests, their keys, and who they wake.
 
 use super::*;
+use crate::DEFAULT_GROUP;
 use stdx::Mutant;
 
 /// A node whose values are all in memory: else scripts touch KEYS only.
@@ -215,4 +216,45 @@ fn the_texts_of_scripts_count_where_bytes_are_bounded() {
     let call = format!("EVALSHA {} 0", data::script::digest(script.as_bytes()));
     let said = trio.run(0, 1, &[&["MULTI"][..], &[&*call; 40], &["EXEC"]].concat());
     assert!(said.contains("-ERR transaction of more than"), "{said}");
+}
+
+#[test]
+fn a_script_writes_no_key_of_another_partition() {
+    let mut trio =
+        Trio::after(&["KEYSPACE CREATE o", "KEYSPACE SPLIT o AT m", "KEYSPACE SPLIT default AT m"]);
+    let mut sets = |eval, key, beside| {
+        trio.run(0, 1, &[&format!("{eval} return(redis.call('set','{key}',1)) 1 {beside}")])
+    };
+    assert!(sets("EVAL", "o:{o:a}", "o:a").contains("CROSSSLOT"));
+    assert!(sets("EVAL_NEAR", "o:z", "o:a").contains("CROSSSLOT"));
+    assert_eq!(sets("EVAL", "o:{a}:lock", "o:{a}"), "+OK");
+    assert_eq!(sets("EVAL", "u:{u:a}", "u:a"), "+OK", "in default the prefix counts");
+}
+
+#[test]
+fn scripts_get_back_the_prefix_of_a_keyspace_that_is_no_more() {
+    let mut trio = Trio::after(&["SET user:1 x"]);
+    let reads = |trio: &mut Trio| trio.run(0, 1, &["EVAL return(redis.call('get','user:1')) 0"]);
+    assert!(trio.run(0, 1, &["KEYSPACE CREATE user"]).contains("is refused"));
+    trio.turns(100);
+    assert_eq!(reads(&mut trio), "$1 x");
+    trio.does(&["DEL user:1", "KEYSPACE CREATE user"]);
+    assert!(reads(&mut trio).contains("CROSSSLOT"));
+    trio.does(&["KEYSPACE DROP user"]);
+    assert_eq!(reads(&mut trio), "$-1");
+    // And so in a state that is made of a snapshot.
+    let follower = trio.follower(DEFAULT_GROUP);
+    assert_eq!(trio.run(follower, 1, &["ATOLL REBUILD default"]), "+OK");
+    trio.turns(1_000);
+    trio.does(&[&format!("KEYSPACE LEADER default TO {}", follower + 1)]);
+    assert_eq!(reads(&mut trio), "$-1");
+}
+
+#[test]
+fn no_script_builds_on_one_that_replicas_refuse() {
+    let mut trio = Trio::after(&["RPUSH q 1 2"]);
+    trio.without_the_third(&["KEYSPACE CREATE foo", "KEYSPACE DROP foo"]);
+    trio.stop_the_catalog();
+    trio.commands(2, 1, &["EVAL redis.call('set','foo:x',redis.call('lpop','q')) 1 q"]);
+    assert_eq!(trio.run(2, 2, &["EVAL return(redis.call('lpop','q')) 1 q"]), "$1 1");
 }

@@ -1,6 +1,7 @@
 //! Clients keep what they have read, and hear when it is no longer so.
 
 use super::*;
+use crate::DEFAULT_GROUP;
 use alloc::collections::BTreeMap;
 use stdx::Mutant;
 
@@ -243,4 +244,43 @@ fn cut_off(planted: Planted) -> String {
 fn a_node_that_hears_nobody_says_so() {
     assert_eq!(cut_off(Planted::NONE), ALL);
     assert_eq!(cut_off(Planted::one(Mutant::TrackTheLost)), "", "the planted bug is not found");
+}
+
+fn tracks(trio: &mut Trio, n: usize, reads: &str) {
+    trio.run(n, 1, &["HELLO 3", "CLIENT TRACKING ON NOLOOP", reads]);
+    trio.replies.clear();
+    trio.turns(2_000);
+    assert_eq!(trio.given(n, 1), "");
+}
+
+#[test]
+fn a_quiet_leader_that_is_cut_off_tells_those_who_keep_its_keys() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    trio.turns(20_000); // Leaders are spread by now.
+    let leader = trio.leader(DEFAULT_GROUP);
+    tracks(&mut trio, leader, "GET a");
+    assert!(trio.group(leader).raft.is_quiet());
+    trio.cut = Some(NodeId(leader as u64 + 1));
+    trio.turns(3_000);
+    assert!(trio.given(leader, 1).contains("invalidate"));
+}
+
+#[test]
+fn what_was_read_before_a_rebuild_is_not_kept() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    let follower = trio.follower(DEFAULT_GROUP);
+    tracks(&mut trio, follower, "GET a");
+    trio.commands(follower, 2, &["ATOLL REBUILD default"]);
+    trio.turns(500);
+    assert!(trio.given(follower, 1).contains("invalidate"));
+}
+
+#[test]
+fn a_writer_hears_what_those_change_whom_it_wakes() {
+    let mut trio = Trio::after(&[]);
+    trio.commands(1, 1, &["BLMOVE q done LEFT LEFT 0"]);
+    tracks(&mut trio, 0, "LLEN done");
+    trio.commands(0, 1, &["LPUSH q x"]);
+    trio.turns(200);
+    assert!(trio.given(0, 1).contains("done"));
 }
