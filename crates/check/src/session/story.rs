@@ -84,6 +84,14 @@ impl<'h> Story<'h> {
         for (event, seen) in reads {
             story.resolve(event, seen, &writers);
         }
+        // Nobody is held to such an element, so its loss would pass.
+        let is_repeated = |it: &&Event| {
+            matches!(it.what, What::Write { unique: false, sure: true, .. })
+                && !story.is_register(it.key)
+        };
+        if let Some(name) = story.events.iter().find(is_repeated).map(|it| story.name(it.key)) {
+            story.doubt.get_or_insert(format!("an element is added to {name} more than once"));
+        }
         story
     }
 
@@ -205,8 +213,10 @@ impl<'h> Story<'h> {
                     return false;
                 }
                 self.seen.push(*write);
-                let half = self.history.txns[number].fate == Fate::Unknown
-                    && self.history.ops(number).iter().any(|op| parts(op).0.is_some());
+                let is_unknown = self.history.txns[number].fate == Fate::Unknown;
+                let half = self.history.ops(number).iter().any(|op| {
+                    matches!(op, Op::Cas { done: None, .. }) || is_unknown && parts(op).0.is_some()
+                });
                 if half {
                     self.doubts(event, "a transaction of unknown outcome that itself read");
                 }

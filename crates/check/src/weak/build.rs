@@ -189,12 +189,17 @@ impl Builder<'_> {
 
     fn register(&mut self, txn: u32, key: KeyId, value: ValueId) -> Result<(), Misread> {
         let nil = value == ValueId::NIL;
+        let may_fail = |op: &Op| op.key() == key && matches!(op, Op::Cas { done: None, .. });
         let from = match self.writers.source(self.history, (key, value), txn) {
             Source::Nobody | Source::Aborted(_) | Source::Reader if nil => INIT,
             Source::One { txn, last: true, .. } if !nil => self.node_of[txn as usize],
             Source::Several | Source::One { .. } if nil => {
                 let key = self.history.key_name(key);
                 self.doubt(format!("nil is written to `{key}`, and also its initial value"));
+                return Ok(());
+            }
+            // It need not have been overwritten; `Look` has noted the doubt.
+            Source::One { txn, .. } if self.history.ops(txn as usize).iter().any(may_fail) => {
                 return Ok(());
             }
             Source::Several => {

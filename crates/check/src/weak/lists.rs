@@ -26,8 +26,14 @@ impl Builder<'_> {
         while at < len {
             let value = elements[at];
             at += match self.writers.source(self.history, (key, value), txn) {
+                // Its first append may be one of those that several have made.
+                Source::One { txn: other, first: false, .. } if !sure => {
+                    self.resolved.elements.push(self.node_of[other as usize]);
+                    1
+                }
                 Source::One { txn: other, first, last } => {
-                    let whole = first && last || planted::is(Bug::TornLists);
+                    let whole = first && last && self.writers.times(key, value) == 1
+                        || planted::is(Bug::TornLists);
                     let run =
                         if whole { 1 } else { self.appended(txn, other, key, &elements[at..])? };
                     self.resolved.elements.push(self.node_of[other as usize]);
@@ -76,7 +82,7 @@ impl Builder<'_> {
                 continue;
             }
             if elements.get(run) != Some(&value) {
-                let torn = elements.contains(&value);
+                let torn = elements[run..].contains(&value);
                 let (reader, writer) = (who(h, txn as usize), who(h, other as usize));
                 let how = if torn { "apart" } else { "in part" };
                 let name = h.key_name(key);
@@ -97,9 +103,10 @@ impl Builder<'_> {
         self.sorted.clear();
         self.sorted.extend_from_slice(elements);
         self.sorted.sort_unstable();
-        let mut pairs = self.sorted.windows(2).filter(|pair| pair[0] == pair[1]);
-        let twice = pairs.find(|pair| self.writers.times(key, pair[0]) == 1);
-        let Some(&[value, _]) = twice else { return Ok(()) };
+        let mut runs = self.sorted.chunk_by(|a, b| a == b).filter(|run| run.len() > 1);
+        let twice =
+            runs.find(|run| run.len() > self.writers.at_most(self.history, (key, run[0]), txn));
+        let Some(&[value, ..]) = twice else { return Ok(()) };
         let h = self.history;
         let (reader, name) = (who(h, txn as usize), h.key_name(key));
         let reason = format!("{reader} found {} twice in `{name}`", h.shown(value));

@@ -86,6 +86,17 @@ impl Writers {
         self.of(key, value).count()
     }
 
+    /// How often others than `reader` may have done so with effect.
+    pub(crate) fn at_most(
+        &self,
+        h: &Transactions,
+        (key, value): (KeyId, ValueId),
+        reader: u32,
+    ) -> usize {
+        let txns = self.of(key, value).map(|(_, entry)| entry & !(FIRST | LAST));
+        txns.filter(|txn| *txn != reader && h.txns[*txn as usize].may_have_happened()).count()
+    }
+
     fn of(&self, key: KeyId, value: ValueId) -> impl Iterator<Item = &(u32, u32)> {
         let bucket = self.starts[value.index()] as usize..self.starts[value.index() + 1] as usize;
         let bucket = &self.entries[bucket];

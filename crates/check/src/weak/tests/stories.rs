@@ -36,7 +36,7 @@ fn op(h: &mut Transactions, text: &str) -> Op {
         "a" => Op::Append { key, value: value(h, arguments[1]) },
         "c" => {
             let (from, to) = (value(h, arguments[1]), value(h, arguments[2]));
-            Op::Cas { key, from, to, done: Some(answer != "no") }
+            Op::Cas { key, from, to, done: (answer != "maybe").then_some(answer != "no") }
         }
         "l" => {
             let all = answer.trim_matches(['[', ']']);
