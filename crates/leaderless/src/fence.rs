@@ -5,7 +5,8 @@
 //! answers has written down that it takes no such write from its coordinator any more. What it took before is a hint,
 //! or is fetched by that very sweep; unless it owns keys and the sweeper does not know, so the two compare members.
 
-use crate::{Known, Leaderless};
+use crate::step::Handled;
+use crate::{Ignored, Known, Leaderless};
 use clock::Dots;
 use core::hash::Hasher;
 use protocol::{Digest, Effects, NodeId};
@@ -31,6 +32,10 @@ impl Leaderless {
     pub(crate) fn fence(&self) -> Fence {
         let mut settled = Dots::default();
         for (id, upto) in self.sweep.last.iter().flat_map(|last| &last.settled) {
+            assert!(
+                *id != self.config.id || *upto <= self.counter.given,
+                "it fences its next write"
+            );
             let mut all = Dots::default();
             all.fill(*id, 0, *upto);
             if !self.table.clock.covers(&all) {
@@ -57,9 +62,10 @@ impl Leaderless {
         fence.members == self.members_digest()
     }
 
-    /// Whether a write comes too late from its coordinator, whose newest dot in it is its own.
-    pub(crate) fn is_fenced(&self, coordinator: NodeId, write: &Known) -> bool {
+    /// Refuses a write that comes too late from its coordinator, whose newest dot in it is its own.
+    pub(crate) fn pass_fence(&self, coordinator: NodeId, write: &Known, is_new: bool) -> Handled {
         let own = write.standing.keys().filter(|dot| dot.node == coordinator).max();
-        own.is_some_and(|dot| self.fenced.contains(*dot))
+        let is_late = is_new && own.is_some_and(|dot| self.fenced.contains(*dot));
+        if is_late { Err(Ignored::Fenced) } else { Ok(()) }
     }
 }

@@ -112,10 +112,8 @@ impl Leaderless {
             Message::Answer { ticket, known, ages } => {
                 self.on_answer(now, from, (ticket, known, ages), out)
             }
-            Message::Store { known, is_new: true, .. } if self.is_fenced(from, &known) => {
-                Err(Ignored::Fenced)
-            }
-            Message::Store { ticket, key, known, owed, .. } => {
+            Message::Store { ticket, key, known, owed, is_new } => {
+                self.pass_fence(from, &known, is_new)?;
                 self.on_store(now, from, (ticket, &key, &known, owed), out)
             }
             Message::Stored { ticket } => self.on_stored(now, from, ticket, out),

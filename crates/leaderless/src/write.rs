@@ -163,6 +163,7 @@ impl Leaderless {
         let Task::Spread { write, missing, acks, rests_on, .. } = &mut operation.task else {
             return;
         };
+        assert!(*rests_on <= out.reached(), "a write waits for a record that there is not");
         let waits = *rests_on > out.durable();
         if waits && !operation.asked.is_empty() {
             return; // The first copies have not left yet.
