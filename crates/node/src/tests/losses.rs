@@ -205,3 +205,14 @@ fn nodes_that_are_lost_amid_any_change_are_replaced() {
     let failed: Vec<String> = seeds.filter_map(|seed| trial(seed).err()).collect();
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n\n"));
 }
+
+#[test]
+fn a_lost_target_can_go_while_its_move_takes_up_all_nodes() {
+    let mut cluster = cluster(&[""; 4], |it| Config { rebalance: false, ..it });
+    cluster.crash(3);
+    cluster.does("KEYSPACE MOVE default TO 1,2,4");
+    cluster.pass(5_000);
+    cluster.does("NODE DECOMMISSION 4");
+    cluster.pass(10_000);
+    assert!(cluster.core(0).catalog().register().is_gone(NodeId(4)) && rests(cluster.core(0)));
+}

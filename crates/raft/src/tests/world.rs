@@ -700,7 +700,8 @@ impl Trial {
         }
         self.mood.hop = 20;
         let (goal, mut context) = (self.chain.len() as u64 + 3, u64::MAX / 2);
-        for _ in 0..800 {
+        // Half a minute: a candidate whose disk was slow waits for eleven seconds, and may be the only one.
+        for _ in 0..3_000 {
             for ((from, to), count) in self.world.links().collect::<Vec<_>>() {
                 for _ in 0..count {
                     self.world.deliver(from, to, 0);
