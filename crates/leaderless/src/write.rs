@@ -3,6 +3,7 @@
 //! Any replica coordinates. The dot is its own, so a write may be sent as often as need be and is still one write. The
 //! messages leave before this replica's own disk has the write: a dot that is forgotten in a crash is not given again,
 //! since the log says beforehand which may be (`counter`), and an acknowledgement counts only from a disk.
+//! Only a write that carries a sibling of another node waits, until that sibling is durable here (`fence`).
 
 use crate::operation::{Operation, Task, Then};
 use crate::step::Handled;
