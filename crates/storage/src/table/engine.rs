@@ -15,7 +15,7 @@ use super::shared::Shared;
 use crate::{Disk, DiskError};
 use core::fmt;
 use core::ops::DerefMut;
-use entries::Entries;
+use entries::{Entries, Found};
 use std::collections::BTreeMap;
 use stdx::Planted;
 use store::Store;
@@ -187,7 +187,7 @@ impl<D: Disk + Send + 'static> Engine<D> {
             }
             let stored = entries.get(place(hash_of(&key), &key).as_slice())?;
             bytes += stored.as_ref().map_or(0, |it| it.value().len());
-            found.push((key, stored.map(|it| it.value().to_vec())));
+            found.push((key, stored.map(Found::into_vec)));
         }
         let mut windows = Vec::with_capacity(needs.stretches.len());
         for stretch in &needs.stretches {
@@ -210,14 +210,14 @@ impl<D: Disk + Send + 'static> Engine<D> {
         let Held { store, view } = self.held(table)?;
         let view = view.as_ref().filter(|view| view.is_exposed());
         let kept = view.and_then(|view| view.images.as_ref());
-        let mut keeping = view.zip(kept.map(Store::images).transpose()?);
+        let mut keeping = view.zip(kept.map(Store::entries).transpose()?);
         let mut stored = store.entries()?;
         for (key, entry) in entries {
             let place = place(hash_of(key), key);
-            stored.put(&place, entry.as_deref(), outline, |before| match &mut keeping {
-                Some((view, images)) => view.keep(images, &place, before),
-                None => Ok(()),
-            })?;
+            if let Some((view, images)) = &mut keeping {
+                view.keep(images, &place, &stored)?;
+            }
+            stored.put(&place, entry.as_deref(), outline)?;
         }
         Ok(())
     }
@@ -268,7 +268,7 @@ fn window(
         let unreadable =
             || EngineError::Unreadable(file.to_string(), key.escape_ascii().to_string());
         let shown = match asked.values {
-            Some(_) => value.value().to_vec(),
+            Some(_) => value.into_vec(),
             None => outline(value.value()).ok_or_else(unreadable)?,
         };
         bytes += key.len() + shown.len();

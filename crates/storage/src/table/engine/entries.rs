@@ -3,7 +3,10 @@
 //! redb has no overflow pages. A large value makes its leaf large, for its neighbours too, and a leaf that is changed
 //! where it is never shrinks. So large entries lie in a tree of their own, where each has a leaf to itself.
 //!
-//! Invariant: every place is in `all`; one that is in `large` too has no bytes there.
+//! Nor does redb store more than 3 GiB under a key, and a collection has no bound. So they lie there in pieces.
+//!
+//! Invariant: every place is in `all`; one that is in `large` too has no bytes there. Its pieces are numbered from 0,
+//! and all but the last are full.
 //!
 //! A scan wants outlines only. Those of the largest entries are kept apart, or it would read the whole table.
 
@@ -13,24 +16,50 @@ use redb::{AccessGuard, ReadableTable, Table, TableDefinition, WriteTransaction}
 
 /// A longer entry has its outline kept.
 const OUTLINED: usize = 4 * BLOCK;
+/// Leaves come in powers of two, and hold the place too.
+const PIECE: usize = (1 << 20) - BLOCK;
 
-/// Bytes in a page.
-type Found<'a> = AccessGuard<'a, &'static [u8]>;
+/// Bytes of the file.
+pub(super) enum Found<'a> {
+    InPage(AccessGuard<'a, &'static [u8]>),
+    Joined(Vec<u8>),
+}
+
+impl Found<'_> {
+    pub(super) fn value(&self) -> &[u8] {
+        match self {
+            Found::InPage(guard) => guard.value(),
+            Found::Joined(bytes) => bytes,
+        }
+    }
+
+    pub(super) fn into_vec(self) -> Vec<u8> {
+        match self {
+            Found::InPage(guard) => guard.value().to_vec(),
+            Found::Joined(bytes) => bytes,
+        }
+    }
+}
 
 pub(super) struct Entries<'a> {
     all: Table<'a, &'static [u8], &'static [u8]>,
-    large: Table<'a, &'static [u8], &'static [u8]>,
+    large: Table<'a, (&'static [u8], u64), &'static [u8]>,
     outlines: Table<'a, &'static [u8], &'static [u8]>,
 }
 
 impl Entries<'_> {
     pub(super) fn of(transaction: &WriteTransaction) -> Result<Entries<'_>, EngineError> {
         let open = |name| transaction.open_table(TableDefinition::new(name));
-        Ok(Entries { all: open("all")?, large: open("large")?, outlines: open("outlines")? })
+        let large = transaction.open_table(TableDefinition::new("large"))?;
+        Ok(Entries { all: open("all")?, large, outlines: open("outlines")? })
     }
 
     pub(super) fn get(&self, place: &[u8]) -> Result<Option<Found<'_>>, EngineError> {
-        self.all.get(place)?.map(|found| self.whole(place, found)).transpose()
+        self.all.get(place)?.map(|found| self.whole(place, Found::InPage(found))).transpose()
+    }
+
+    pub(super) fn contains(&self, place: &[u8]) -> Result<bool, EngineError> {
+        Ok(self.all.get(place)?.is_some())
     }
 
     /// Places and entries, in order, from this place on. Unless `whole`, an entry may be its outline.
@@ -42,48 +71,66 @@ impl Entries<'_> {
     {
         Ok(self.all.range::<&[u8]>(place..)?.map(move |next| {
             let (place, found) = next?;
+            let (place, found) = (Found::InPage(place), Found::InPage(found));
             let may_have = !whole && found.value().is_empty();
             let outline = if may_have { self.outlines.get(place.value())? } else { None };
-            let entry = outline.map_or_else(|| self.whole(place.value(), found), Ok)?;
+            let entry =
+                outline.map(Found::InPage).map_or_else(|| self.whole(place.value(), found), Ok)?;
             Ok((place, entry))
         }))
     }
 
     fn whole<'a>(&'a self, place: &[u8], found: Found<'a>) -> Result<Found<'a>, EngineError> {
-        let large = if found.value().is_empty() { self.large.get(place)? } else { None };
-        Ok(large.unwrap_or(found))
+        let first = if found.value().is_empty() { self.large.get((place, 0))? } else { None };
+        match first {
+            None => Ok(found),
+            Some(only) if only.value().len() < PIECE => Ok(Found::InPage(only)),
+            Some(_) => {
+                let mut joined = Vec::new();
+                for piece in self.large.range((place, 0)..(place, u64::MAX))? {
+                    joined.extend_from_slice(piece?.1.value());
+                }
+                Ok(Found::Joined(joined))
+            }
+        }
     }
 
-    /// Sets or removes an entry, and shows what stood there to `keep`.
+    /// Sets or removes an entry.
     pub(super) fn put(
         &mut self,
         place: &[u8],
         entry: Option<&[u8]>,
         outline: fn(&[u8]) -> Option<Vec<u8>>,
-        keep: impl FnOnce(Option<&[u8]>) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
         let large = entry.filter(|entry| entry.len() > BLOCK);
         let before = match entry {
             Some(entry) => self.all.insert(place, if large.is_some() { &[] } else { entry })?,
             None => self.all.remove(place)?,
         };
-        let before = before.as_ref().map(Found::value);
-        let was_large = match (large, before) {
-            (Some(entry), _) => self.large.insert(place, entry)?,
-            (None, Some([])) => self.large.remove(place)?,
-            (None, _) => None,
-        };
-        keep(was_large.as_ref().map(Found::value).or(before))?;
+        let was_large = before.is_some_and(|it| it.value().is_empty());
+        let mut number = 0;
+        for piece in large.unwrap_or_default().chunks(PIECE) {
+            self.put_piece((place, number), piece)?;
+            number += 1;
+        }
+        while was_large && self.large.remove((place, number))?.is_some() {
+            number += 1;
+        }
         if let Some(outline) = large.filter(|entry| entry.len() > OUTLINED).and_then(outline) {
             self.outlines.insert(place, &*outline)?;
-        } else if was_large.is_some() {
+        } else if was_large {
             self.outlines.remove(place)?;
         }
-        // Leaves come in powers of two.
-        let leaf = was_large.map_or(0, |it| it.value().len().next_power_of_two());
-        if let Some(shrunk) = large.filter(|entry| entry.len() <= leaf / 2) {
-            self.large.remove(place)?;
-            self.large.insert(place, shrunk)?;
+        Ok(())
+    }
+
+    /// Gives a piece a new leaf if half of the old one would do.
+    fn put_piece(&mut self, at: (&[u8], u64), piece: &[u8]) -> Result<(), EngineError> {
+        let leaf =
+            self.large.insert(at, piece)?.map_or(0, |it| it.value().len().next_power_of_two());
+        if piece.len() <= leaf / 2 {
+            self.large.remove(at)?;
+            self.large.insert(at, piece)?;
         }
         Ok(())
     }

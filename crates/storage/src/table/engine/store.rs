@@ -9,10 +9,7 @@ use super::entries::Entries;
 use crate::Disk;
 use crate::table::backend::{File, Plug};
 use crate::table::shared::Shared;
-use redb::{Database, Table, TableDefinition, WriteTransaction};
-
-/// What stood in a place when a view began; `None` if nothing did.
-pub(super) type Images<'a> = Table<'a, &'static [u8], Option<&'static [u8]>>;
+use redb::{Database, WriteTransaction};
 
 /// The file, open.
 pub(super) struct Store {
@@ -43,10 +40,6 @@ impl Store {
 
     pub(super) fn entries(&self) -> Result<Entries<'_>, EngineError> {
         Entries::of(self.transaction())
-    }
-
-    pub(super) fn images(&self) -> Result<Images<'_>, EngineError> {
-        Ok(self.transaction().open_table(TableDefinition::new("images"))?)
     }
 }
 

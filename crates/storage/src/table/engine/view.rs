@@ -4,10 +4,13 @@
 //! A read transaction of redb would be such a view, but while it lasts no page is used again: the file would grow by a
 //! page and more for each write. Images take one entry for each key that is written, in a file that goes with the view.
 
-use super::store::{Images, Store};
+use super::entries::Entries;
+use super::store::Store;
 use super::{EngineError, HASH};
-use redb::ReadableTable;
 use stdx::{Mutant, Planted};
+
+/// Tells the image of an empty entry from that of none.
+const STOOD: u8 = 1;
 
 /// Keys and encoded entries.
 type Chunk = Vec<(Vec<u8>, Vec<u8>)>;
@@ -17,7 +20,7 @@ pub(super) struct View {
     pub(super) number: u64,
     /// The place to go on from; `None` once it has ended.
     next: Option<Vec<u8>>,
-    /// Made by the first write.
+    /// What stood in a place when it began, and [`STOOD`]; no bytes if nothing did. Made by the first write.
     pub(super) images: Option<Store>,
     /// The table as it was when it was cleared; from then on writes do not concern the view.
     pub(super) cleared: Option<Store>,
@@ -34,16 +37,17 @@ impl View {
         self.next.is_some() && self.cleared.is_none() && !self.planted.is(Mutant::FreezeSeesLater)
     }
 
-    /// A write has replaced `before`: keeps it, unless the view has an image of that place or is past it.
+    /// A place of `live` is about to be written: keeps what is there, unless the view has an image or is past it.
     pub(super) fn keep(
         &self,
-        images: &mut Images<'_>,
+        images: &mut Entries<'_>,
         place: &[u8],
-        before: Option<&[u8]>,
+        live: &Entries<'_>,
     ) -> Result<(), EngineError> {
         let is_ahead = self.next.as_deref().is_some_and(|next| next <= place);
-        if is_ahead && (images.get(place)?.is_none() || self.planted.is(Mutant::ReplaceImage)) {
-            images.insert(place, before)?;
+        if is_ahead && (!images.contains(place)? || self.planted.is(Mutant::ReplaceImage)) {
+            let image = live.get(place)?.map(|before| [before.value(), &[STOOD]].concat());
+            images.put(place, Some(&image.unwrap_or_default()), |_| None)?;
         }
         Ok(())
     }
@@ -53,14 +57,16 @@ impl View {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
         let Some(from) = self.next.take() else { return Ok(chunk) };
         let table = self.cleared.as_ref().unwrap_or(live).entries()?;
-        let kept = self.images.as_ref().map(Store::images).transpose()?;
+        let kept = self.images.as_ref().map(Store::entries).transpose()?;
         let mut entries = table.from(&from, true)?;
-        let images = kept.as_ref().map(|kept| kept.range::<&[u8]>(from.as_slice()..));
+        let images = kept.as_ref().map(|kept| kept.from(&from, true));
         let mut images = images.transpose()?.into_iter().flatten();
         let (mut entry, mut image) = (entries.next().transpose()?, images.next().transpose()?);
         loop {
             let now = entry.as_ref().map(|(place, entry)| (place.value(), Some(entry.value())));
-            let then = image.as_ref().map(|(place, image)| (place.value(), image.value()));
+            let then = image
+                .as_ref()
+                .map(|(place, image)| (place.value(), image.value().strip_suffix(&[STOOD])));
             // Of equals, the first.
             let Some((place, shown)) = then.into_iter().chain(now).min_by_key(|it| it.0) else {
                 return Ok(chunk);
