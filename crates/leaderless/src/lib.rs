@@ -77,7 +77,7 @@ mod tests;
 pub use beaten::Beaten;
 pub use config::Config;
 pub use fence::Fence;
-pub use list::hash;
+pub use list::{hash, outline};
 pub use message::{Failure, Known, Members, Message, Output, Part, Record, Request, Version};
 pub use session::{Guarantees, Session};
 pub use slice::{is_mark, mark};

@@ -33,11 +33,10 @@ pub fn hash(key: &[u8]) -> u64 {
 }
 
 /// What is known of a key but for its values.
-fn outline(known: &Known) -> Known {
+pub fn outline(known: &Known) -> Known {
     let mut known = known.clone();
     let values = known.standing.values_mut().filter_map(|version| version.value.as_mut());
     values.for_each(|value| *value = Bytes::from([0u8; 0].as_slice()));
-    known.standing.values_mut().for_each(|version| version.after = Dots::default());
     known
 }
 
@@ -51,7 +50,10 @@ impl Leaderless {
         (answers, floor): (usize, Dots),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
-        let need = answers.clamp(1, self.config.owners.len());
+        let owners = self.config.owners.len();
+        // A list does not say how old it is: under a bound, so many answer that they miss nothing.
+        let missed = self.config.staleness.map_or(0, |_| owners.saturating_sub(self.config.acks));
+        let need = answers.max(missed + 1).min(owners);
         let ticket = self.ticket();
         let task = Task::List { need, most, floor, heard: BTreeMap::new() };
         let place = (first, Bytes::from([0u8; 0].as_slice()));
@@ -60,14 +62,15 @@ impl Leaderless {
         Ok(())
     }
 
-    /// Asks as many owners as are missing; once some have not answered, all that are left.
+    /// Asks as many owners as are missing; once some have not answered, all that are left; all, if they are behind.
     pub(crate) fn list_more(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
         let order = self.preference(now);
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::List { need, most, heard, .. } = &operation.task else { return };
-        assert!(heard.len() < *need, "it has heard enough");
+        assert!(heard.len() <= operation.asked.len(), "more have answered than were asked");
+        let is_behind = heard.len() >= *need;
         let owners = order.into_iter().filter(|id| self.config.owners.contains(*id));
-        let left: Vec<NodeId> = owners.filter(|id| !heard.contains_key(id)).collect();
+        let left: Vec<NodeId> = owners.filter(|id| is_behind || !heard.contains_key(id)).collect();
         let wanted = if operation.asked.is_empty() { *need } else { left.len() };
         let (first, most) = (operation.place.0, *most);
         let chosen: Vec<NodeId> = left.into_iter().take(wanted).collect();
@@ -92,7 +95,8 @@ impl Leaderless {
                 last = hash - 1;
                 break;
             }
-            bytes += key.len();
+            let ranges = held.known.standing.values().map(|it| it.after.ranges().count());
+            bytes += key.len() + crate::message::RANGE * ranges.sum::<usize>();
             keys.push((key.clone(), outline(&held.known)));
         }
         assert!(first <= last, "a list that ends before it begins");
@@ -122,7 +126,6 @@ impl Leaderless {
         (last, clock, keys): (u64, Dots, Vec<(Bytes, Known)>),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
-        let owners = self.config.owners.len();
         let operation = self.operations.get_mut(&ticket).ok_or(Ignored::NotAsked)?;
         let first = operation.place.0;
         let Task::List { need, floor, heard, .. } = &mut operation.task else {
@@ -138,12 +141,7 @@ impl Leaderless {
         let mut seen = Dots::default();
         heard.values().for_each(|listed| seen.merge(&listed.clock));
         if !seen.covers(floor) {
-            // Somebody who knows more may be left; else all are asked again when patience is over.
-            if heard.len() < owners {
-                *need = heard.len() + 1;
-                self.list_more(now, ticket, out);
-            }
-            return Ok(());
+            return self.ask_others(now, ticket, out);
         }
         let Operation { context, task, .. } = self.end(ticket);
         let Task::List { heard, need, .. } = task else { unreachable!("just seen") };
@@ -151,10 +149,14 @@ impl Leaderless {
         let ends = heard.values().map(|listed| listed.last);
         let farthest = self.config.planted.is(Mutant::ListFarthest);
         let last = if farthest { ends.max() } else { ends.min() }.expect("somebody has answered");
+        let mut after = Dots::default();
+        for (_, known) in heard.values().flat_map(|listed| &listed.keys) {
+            known.standing.values().for_each(|version| after.merge(&version.after));
+        }
         let keys = self.alive(now, heard.into_values().collect(), (first, last));
         assert!(first <= last, "a step that goes back");
         // Early: all of it is durable where it comes from.
-        out.output_early(Output::Listed { context, next: last.checked_add(1), keys, seen });
+        out.output_early(Output::Listed { context, next: last.checked_add(1), keys, seen, after });
         Ok(())
     }
 

@@ -188,7 +188,7 @@ pub enum Message {
 }
 
 /// About the bytes of a range of dots. A write carries the clock of its replica, with all its gaps.
-const RANGE: usize = 8;
+pub(crate) const RANGE: usize = 8;
 
 /// Of a key and the values that stand.
 pub(crate) fn bytes(key: &[u8], known: &Known) -> usize {
@@ -345,6 +345,8 @@ pub enum Output {
         keys: Vec<Bytes>,
         /// All writes that those who answered had seen.
         seen: Dots,
+        /// What comes before the versions that they have listed ([`Version::after`]).
+        after: Dots,
     },
     /// As many as asked for have it durably.
     Written {

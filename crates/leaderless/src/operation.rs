@@ -24,7 +24,7 @@ pub(crate) struct Operation {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Task {
-    /// Waits for what replicas know of the key.
+    /// Waits for what replicas know of the key. If `need` have answered and it goes on, they are behind.
     Gather { need: usize, heard: BTreeMap<NodeId, Known>, ages: Ages, then: Then },
     /// Waits until so many owners have what a read will show.
     Repair {
@@ -68,14 +68,6 @@ pub(crate) enum Then {
 }
 
 impl Then {
-    /// How many must answer.
-    pub(crate) fn answers(&self) -> usize {
-        match self {
-            Then::Answer { answers, .. } => *answers,
-            Then::Write(_) => 1,
-        }
-    }
-
     /// How many are asked at first.
     pub(crate) fn at_once(&self) -> usize {
         match self {
@@ -101,7 +93,9 @@ impl Leaderless {
                 Task::Spread { acks: have, answered: None, .. }
                 | Task::Repair { holders: have, .. },
             ) => !have.contains(node),
-            Some(Task::Gather { heard, .. }) => !heard.contains_key(&node),
+            Some(Task::Gather { need, heard, .. }) => {
+                !heard.contains_key(&node) || heard.len() >= *need
+            }
             _ => false,
         }
     }
@@ -179,21 +173,7 @@ impl Leaderless {
 
     /// Somebody has not answered for a while.
     pub(crate) fn out_of_patience(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
-        let Some(operation) = self.operations.get_mut(&ticket) else { return };
-        if let Task::Gather { need, heard, ages, then } = &mut operation.task
-            && operation.asked.iter().all(|id| heard.contains_key(&id))
-        {
-            // All have answered, and are behind.
-            assert!(!heard.is_empty(), "nobody was asked");
-            heard.clear();
-            ages.clear();
-            *need = then.answers();
-        }
-        if let Task::List { need, heard, .. } = &mut operation.task
-            && heard.len() >= *need
-        {
-            heard.clear(); // As above.
-        }
+        let Some(operation) = self.operations.get(&ticket) else { return };
         let quiet: Vec<NodeId> = match &operation.task {
             Task::List { heard, .. } => {
                 operation.asked.iter().filter(|id| !heard.contains_key(id)).collect()
@@ -207,14 +187,19 @@ impl Leaderless {
         };
         let me = self.config.id;
         self.silent.extend(quiet.into_iter().filter(|id| *id != me));
-        match operation.task {
+        self.ask_again(now, ticket, out);
+        if let Some(operation) = self.operations.get(&ticket) {
+            self.operations.remind(ticket, self.again(now, operation));
+        }
+    }
+
+    /// Turns to those who have not been asked, or have not said enough.
+    pub(crate) fn ask_again(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
+        match self.operations[&ticket].task {
             Task::Gather { .. } => self.ask_more(now, ticket, out),
             Task::Repair { .. } => self.repair_more(now, ticket, out),
             Task::List { .. } => self.list_more(now, ticket, out),
             Task::Spread { .. } => self.spread_again(now, ticket, out),
-        }
-        if let Some(operation) = self.operations.get(&ticket) {
-            self.operations.remind(ticket, self.again(now, operation));
         }
     }
 }

@@ -48,19 +48,24 @@ impl Leaderless {
         assert!(!order.is_empty(), "nobody to ask");
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::Gather { need, heard, then, .. } = &operation.task else { return };
-        assert!(heard.len() < *need, "it has heard enough");
+        assert!(heard.len() <= operation.asked.len(), "more have answered than were asked");
         let fresh = order.iter().copied().filter(|id| !operation.asked.contains(*id));
-        let missing = need - heard.len();
+        let is_behind = heard.len() >= *need;
+        let missing = need.saturating_sub(heard.len()).max(1);
         let more = fresh.clone().skip(missing).filter(|id| self.config.owners.contains(*id));
         let more = more.take(then.at_once().saturating_sub(*need));
         let mut chosen: Vec<NodeId> = fresh.clone().take(missing).chain(more).collect();
         if !operation.asked.is_empty() {
             let owners: Vec<NodeId> = fresh.filter(|id| self.config.owners.contains(*id)).collect();
-            chosen = if owners.is_empty() { chosen } else { owners };
+            if !owners.is_empty() {
+                chosen = owners;
+            } else if is_behind && !chosen.is_empty() {
+                chosen.extend(self.config.owners.iter());
+            }
         }
         if chosen.is_empty() {
-            // Everybody was asked: the question or the answer may have been lost.
-            chosen = order.into_iter().filter(|id| !heard.contains_key(id)).collect();
+            // Everybody was asked: the question or the answer may have been lost, or what was missing have come.
+            chosen = order.into_iter().filter(|id| is_behind || !heard.contains_key(id)).collect();
         }
         chosen.iter().for_each(|id| _ = operation.asked.insert(*id));
         let place = operation.place.clone();
@@ -138,7 +143,8 @@ impl Leaderless {
         if !operation.asked.contains(from) {
             return Err(Ignored::NotAsked);
         }
-        heard.insert(from, known);
+        // An answer may overtake an earlier one, and its ages would vouch for that.
+        heard.entry(from).and_modify(|before| before.merge(&known)).or_insert(known);
         age::hear(ages, from, others);
         if heard.len() < *need {
             return Ok(());
@@ -151,7 +157,7 @@ impl Leaderless {
         // What is kept here for owners counts as well, though for no answer.
         let mut all = self.hints.known(&place);
         heard.values().for_each(|known| all.merge(known));
-        assert!(heard.len() == need, "it waited for more than it needs");
+        assert!(heard.len() >= need, "too few have answered");
         match then {
             Then::Answer { answers, .. } => {
                 assert!(!heard.is_empty(), "an answer that rests on nobody");
@@ -186,35 +192,25 @@ impl Leaderless {
 
     /// Somebody who knows more may be left. Else what is missing is on its way, and all are asked again when patience
     /// is over.
-    fn ask_others(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) -> Handled {
-        let operation = self.operations.get_mut(&ticket).expect("it is under way");
-        let asked = &operation.asked;
-        let left = self.config.owners.iter().any(|id| !asked.contains(id));
-        let Task::Gather { need, heard, .. } = &mut operation.task else { return Ok(()) };
-        assert!(!heard.is_empty(), "nobody has answered, and all are behind");
-        *need = heard.len() + 1;
-        if left {
-            self.ask_more(now, ticket, out);
+    pub(crate) fn ask_others(
+        &mut self,
+        now: Now,
+        ticket: u64,
+        out: &mut Effects<Leaderless>,
+    ) -> Handled {
+        let asked = &self.operations[&ticket].asked;
+        assert!(!asked.is_empty(), "nobody was asked, and all are behind");
+        if self.config.owners.iter().any(|id| !asked.contains(id)) {
+            self.ask_again(now, ticket, out);
         }
         Ok(())
-    }
-
-    /// Whether not every answer will do.
-    fn promises(&self, then: &Then) -> bool {
-        let bounded = self.config.staleness.is_some() && matches!(then, Then::Answer { .. });
-        bounded || !then.floor().is_empty()
     }
 
     /// Too few answered in time.
     pub(crate) fn fail(&self, operation: Operation, out: &mut Effects<Leaderless>) {
         let context = operation.context;
         let failure = match operation.task {
-            // It was asked of more than need answer, or again: those that had answered were behind.
-            Task::Gather { need, heard, then, .. }
-                if self.promises(&then) && (need > then.answers() || heard.is_empty()) =>
-            {
-                Failure::Behind
-            }
+            Task::Gather { need, heard, .. } if heard.len() >= need => Failure::Behind,
             Task::Gather { need, heard, .. } => Failure::TooFew { have: heard.len(), need },
             Task::List { need, heard, .. } if heard.len() >= need => Failure::Behind,
             Task::List { need, heard, .. } => Failure::TooFew { have: heard.len(), need },

@@ -79,6 +79,13 @@ impl Session {
         shorten(&mut self.before, &known.seen);
     }
 
+    /// It has listed keys ([`crate::Output::Listed`]): that there is no such key was read of all others.
+    pub fn listed(&mut self, seen: &Dots, after: &Dots) {
+        self.read.merge(seen);
+        self.before.merge(after);
+        shorten(&mut self.before, seen);
+    }
+
     /// What its next read must not miss.
     pub fn floor(&self, has: Guarantees) -> Dots {
         let sets = [

@@ -65,8 +65,8 @@ impl Leaderless {
                 self.on_read(now, context, &key, (answers, at_once, floor, alone), out)
             }
             Request::Write { context, key, value, expires, saw, after, beats, acks } => {
-                // As siblings both would be read; but nobody reads a tombstone.
-                let must_win = self.config.latest_wins || value.is_none();
+                // As siblings both would be read; but nobody reads a tombstone, or what has expired.
+                let must_win = self.config.latest_wins || value.is_none() || expires.is_some();
                 let beats = if must_win { beats } else { clock::Dots::default() };
                 let wish = Wish { value, expires, saw, after, beats, acks };
                 self.on_write(now, context, (&key, wish), out)

@@ -70,18 +70,14 @@ impl Leaderless {
         known: &Known,
         out: &mut Effects<Leaderless>,
     ) {
-        let Some(dot) = self.next_dot() else {
-            return self.wait_for_dot((context, place, wish, known.clone()), out);
-        };
-        self.reserve_in_time(out);
         let Known { standing, seen } = known;
         let mut past = seen.clone();
         let ignore = self.config.planted.is(Mutant::IgnoreContext);
-        if let Some(saw) = wish.saw.filter(|_| !ignore) {
+        if let Some(saw) = wish.saw.as_ref().filter(|_| !ignore) {
             // What stands and was not seen goes on standing. What was replaced stays so.
             let unseen = standing.keys().filter(|dot| !saw.contains(dot));
             past.subtract(&unseen.copied().collect());
-            past.merge(&saw.into_iter().collect());
+            past.merge(&saw.iter().copied().collect());
         }
         let alive = |version: &&Version| version.at(now.wall).is_some();
         let gone = standing.iter().filter(|(dot, _)| past.contains(**dot)).map(|(_, it)| it);
@@ -95,6 +91,11 @@ impl Leaderless {
             let failure = Failure::Siblings(if bytes >= BESIDE { stay.count() } else { beside });
             return out.output_early(Output::Failed { context, failure });
         }
+        // Only now: a dot that names no write is a gap in every clock.
+        let Some(dot) = self.next_dot() else {
+            return self.wait_for_dot((context, place, wish, known.clone()), out);
+        };
+        self.reserve_in_time(out);
         let stamp = self.stamp.tick(now.wall);
         let forgets = self.config.planted.is(Mutant::ForgetBefore);
         let after = if forgets { Dots::default() } else { wish.after };

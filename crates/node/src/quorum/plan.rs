@@ -66,6 +66,13 @@ pub(crate) fn inner(args: &Args, at: usize) -> Args {
     args.iter().skip(at).collect()
 }
 
+const ONE_KEY: &str = "ERR CONTEXT= goes with one write of one key";
+
+/// Refuses a context for a command that is split: each part alone might have one key.
+pub(super) fn may_split(args: &Args, at: usize) -> Result<(), Reply> {
+    if Options::parse(args, at)?.saw.is_some() { Err(Reply::err(ONE_KEY)) } else { Ok(()) }
+}
+
 impl Options {
     fn parse(args: &Args, upto: usize) -> Result<Options, Reply> {
         let mut options = Options::default();
@@ -151,7 +158,7 @@ impl Plan {
         };
         let one = keys.len() == 1 && !matches!(task, Task::Read(_) | Task::Walk(_));
         if options.saw.is_some() && !one {
-            return Err(Reply::err("ERR CONTEXT= goes with one write of one key"));
+            return Err(Reply::err(ONE_KEY));
         }
         if options.at_once.is_some() && !matches!(task, Task::Read(_)) {
             return Err(Reply::err(
@@ -168,6 +175,11 @@ impl Plan {
         *at_once = at_once.or(numbers.at_once);
         *acks = acks.or(numbers.acks);
         self
+    }
+
+    /// Whether it reads any number of keys, and shows none of their values.
+    pub(super) fn only_counts(&self) -> bool {
+        matches!(&self.task, Task::Read(args) if args.is(0, "exists") || args.is(0, "touch"))
     }
 
     /// Whether it makes a new version.

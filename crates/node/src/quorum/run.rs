@@ -88,12 +88,17 @@ impl Running {
     }
 
     /// Notes an answer of the core; true if its command has all now.
-    fn hears(&mut self, now: Now, part: Part, answer: Answer) -> bool {
+    fn hears(&mut self, now: Now, part: Part, mut answer: Answer) -> bool {
         self.has_failed |=
             matches!(answer, Answer::Failed(why) if !matches!(why, Failure::Siblings(_)));
         self.owed -= 1;
         self.heard = Some(now.mono);
         let command = &mut self.commands[part.command];
+        if let Answer::Known(known, _) = &mut answer
+            && command.plan.only_counts()
+        {
+            *known = leaderless::outline(known);
+        }
         command.answers[part.key] = Some(answer);
         command.missing -= 1;
         command.missing == 0
@@ -320,7 +325,7 @@ impl Node {
                 _ => return Err(not_offered("this is", name)),
             };
             match (&plan.task, off) {
-                _ if plan.options.acks.is_some_and(|acks| acks < least) => {
+                _ if plan.writes() && plan.options.acks.is_some_and(|acks| acks < least) => {
                     Err(too_few(name, least))
                 }
                 (Task::Walk(_), _) if self.level < crate::level::WALK => {
@@ -385,7 +390,7 @@ impl Node {
             Output::Read { context, known, holders, age } => {
                 (context, Answer::Known(known, Basis::Standing(holders, age)))
             }
-            Output::Listed { context, next, keys, seen } => {
+            Output::Listed { context, next, keys, seen, .. } => {
                 (context, Answer::Listed(next, self.without_strays(group, keys), seen))
             }
             Output::Written { context, replaced, dot, holders, .. } => {

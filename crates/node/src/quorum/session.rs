@@ -8,7 +8,7 @@ use crate::message::GroupId;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use clock::Dots;
-use leaderless::{Guarantees, Known, Output, Request, Session};
+use leaderless::{Guarantees, Output, Request, Session};
 use stdx::Mutant;
 use wire::resp::{Args, Reply};
 use wire::wire_enum;
@@ -195,10 +195,7 @@ impl Node {
         match output {
             Output::Read { known, .. } => session.read(known),
             Output::Written { dot, seen, .. } => session.wrote(*dot, seen),
-            // That there is no such key was read of all others.
-            Output::Listed { seen, .. } => {
-                session.read(&Known { seen: seen.clone(), ..Known::default() });
-            }
+            Output::Listed { seen, after, .. } => session.listed(seen, after),
             Output::Failed { .. } => {}
         }
     }

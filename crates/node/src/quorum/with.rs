@@ -1,6 +1,6 @@
 //! Commands that only keyspaces over quorums take, on their way to them.
 
-use super::plan::inner;
+use super::plan::{inner, may_split};
 use crate::api::ConnId;
 use crate::gateway::{Route, What};
 use crate::message::GroupId;
@@ -41,6 +41,7 @@ impl Node {
             }
             // Each part of it with the same words before it.
             Route::Many(groups, merge) if groups.iter().all(|(it, _)| self.quorums.holds(*it)) => {
+                may_split(&args, at)?;
                 let write = matches!(spec.run, Run::Write(_));
                 let share = |(group, keys): (GroupId, Vec<usize>)| {
                     let own = keys.iter().map(|at| command.get(*at));

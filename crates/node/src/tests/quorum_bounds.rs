@@ -143,3 +143,88 @@ fn a_replica_whose_disk_hangs_takes_only_so_much() {
         }
     }
 }
+
+/// Node 3 gets no writes, and catches up with nothing.
+fn starved(content: &Content) -> bool {
+    use leaderless::Message::{Fetched, Store};
+    matches!(content, Content::Quorum { to: NodeId(3), message: Store { .. } | Fetched { .. }, .. })
+}
+
+impl Trio {
+    /// The session at node 1 goes on at node 3.
+    fn resume(&mut self) {
+        let token = self.run(0, 1, &["ATOLL SESSION TOKEN"]);
+        let from = format!("ATOLL SESSION FROM {}", token.split_once(' ').unwrap().1);
+        assert_eq!(self.run(2, 1, &[&from]), "+OK");
+    }
+}
+
+#[test]
+fn a_bound_on_staleness_holds_for_walks_and_refuses_no_read_for_its_w() {
+    let mut trio = declared(
+        config,
+        &["a CONSISTENCY bounded STALENESS 1s REPLICATION quorum N=3 R=2 W=2".into()],
+    );
+    trio.loses = starved;
+    assert_eq!(trio.run(0, 1, &["SET a:1 x"]), "+OK");
+    trio.turns(3_000);
+    assert_eq!(trio.run(2, 1, &["ATOLL WITH R=1 W=1", "KEYS a:*"]), "+OK *1 $3 a:1");
+}
+
+#[test]
+fn a_write_that_expires_leaves_no_earlier_one_of_its_session() {
+    let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2 CONFLICT siblings SESSION ryw")]);
+    trio.loses = starved;
+    assert_eq!(trio.run(0, 1, &["SET a:1 old"]), "+OK");
+    trio.resume();
+    assert_eq!(trio.run(2, 1, &["SET a:1 new PX 100"]), "+OK");
+    trio.turns(1_000);
+    assert_eq!(trio.run(2, 1, &["GET a:1"]), "$-1");
+}
+
+#[test]
+fn who_has_listed_a_key_does_not_miss_what_came_before_it() {
+    let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2 SESSION all")]);
+    trio.loses = starved;
+    assert_eq!(trio.run(0, 1, &["SET a:1 x"]), "+OK");
+    trio.loses = |_| false;
+    assert_eq!(trio.run(0, 1, &["SET a:2 y"]), "+OK");
+    assert_eq!(trio.run(2, 1, &["ATOLL WITH R=1", "KEYS a:*"]), "+OK *1 $3 a:2");
+    assert_eq!(trio.run(2, 1, &["GET a:1"]), "$1 x");
+}
+
+#[test]
+fn a_session_waits_for_what_is_on_its_way_though_an_owner_is_silent() {
+    use leaderless::Message::{Answer, Listed};
+    for (read, shown) in [("GET a:1", "$1 x"), ("KEYS a:*", "*1 $3 a:1")] {
+        let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2 SESSION ryw")]);
+        trio.loses = |it| matches!(it, Content::Quorum { from: NodeId(1), to: NodeId(2 | 3), .. });
+        assert_eq!(trio.run(0, 1, &["ATOLL WITH W=1 SET a:1 x"]), "+OK");
+        trio.resume();
+        trio.loses = |it| {
+            matches!(
+                it,
+                Content::Quorum {
+                    from: NodeId(1),
+                    to: NodeId(3),
+                    message: Answer { .. } | Listed { .. },
+                    ..
+                }
+            )
+        };
+        assert_eq!(trio.run(2, 1, &[read]), shown);
+    }
+}
+
+#[test]
+fn a_context_is_for_one_key_and_a_refused_write_takes_no_dot() {
+    let mut trio = declared(
+        config,
+        &[format!("a {QUORUM} R=2 W=2 CONFLICT siblings PARTITIONS 2 PARTITION BY range AT 5")],
+    );
+    assert!(trio.run(0, 1, &["ATOLL WITH CONTEXT=- DEL a:1 a:9"]).contains("one write of one key"));
+    for n in 0..70 {
+        assert_eq!(trio.run(0, 1, &["ATOLL WITH CONTEXT=- SET a:1 x"]) == "+OK", n < 64);
+    }
+    assert_eq!(trio.run(0, 1, &["SET a:2 x", "ATOLL CONTEXT a:2"]), "+OK *2 $4 1.65 $1 x");
+}
