@@ -1,6 +1,47 @@
 //! Raft as a sans-IO core: Diego Ongaro, *Consensus: Bridging Theory and Practice*, Stanford 2014 ("the
 //! thesis"; section numbers everywhere are its own).
 //!
+//! A [`Raft`] is one replica. It has no socket, file or clock: a [`protocol::Host`] feeds it, and says what is to be
+//! sent and written. Three of them elect a leader and commit a command:
+//!
+//! ```
+//! use protocol::{Action, Host, Protocol};
+//! use raft::{Config, Kind, Output, Raft, Request};
+//! use std::collections::{BTreeMap, VecDeque};
+//! use stdx::{Bytes, Duration, NodeId, NodeSet, Now, Planted, Position, Prng};
+//!
+//! let (mut now, voters) = (Now::default(), NodeSet::from_iter([1, 2, 3].map(NodeId)));
+//! let mut hosts = BTreeMap::new();
+//! for id in voters.iter() {
+//!     let raft = Raft::recover(Config::new(id, voters.clone()), now, Prng::new(id.0), std::iter::empty());
+//!     hosts.insert(id, Host::new(id, raft, Position(0), 1024, Planted::NONE));
+//! }
+//! let command = Bytes::from(&b"x = 1"[..]);
+//! let mut request = Some(Request::Propose { context: 1, payloads: vec![command.clone()] });
+//! let mut applied = Vec::new();
+//! for id in [1, 2, 3].map(NodeId).repeat(1_000) {
+//!     now.mono = now.mono + Duration::from_millis(1);
+//!     let (host, mut actions) = (hosts.get_mut(&id).unwrap(), VecDeque::new());
+//!     if let Some(request) = request.take_if(|_| host.core().is_leading()) {
+//!         host.request(request).unwrap();
+//!     }
+//!     host.turn(&mut || now, &mut actions);
+//!     while let Some(action) = actions.pop_front() {
+//!         match action {
+//!             Action::Send { to, message } => _ = hosts.get_mut(&to).unwrap().receive(id, message),
+//!             // A server appends the batch to its log, and syncs that first.
+//!             Action::Write(batch) => hosts.get_mut(&id).unwrap().synced(batch.end(), &mut actions),
+//!             Action::Output(Output::Committed { entries }) => applied.extend(entries),
+//!             Action::Output(_) | Action::Release(_) => {}
+//!         }
+//!     }
+//! }
+//! assert_eq!(applied.iter().filter(|it| it.kind == Kind::Command(command.clone())).count(), 3);
+//! ```
+//!
+//! Read `step`, `election`, `replicate`, `follow` and `commit` first: they are the Raft of the paper. A condition such
+//! as `planted.is(Mutant::VoteTwice)` switches on a deliberate bug that the tests must find; read it as false.
+//!
 //! | section | what | file |
 //! | --- | --- | --- |
 //! | figure 3.1 | the arrows | `message` |
@@ -35,7 +76,8 @@
 //! the log nor exceed the current one; hard state in memory is what was persisted; a leader voted for itself and
 //! its log ends with its own term; `matched < next <= last + 1` for each follower; the configuration in force is the
 //! latest in the log, and a leader's followers are its members; who votes in no configuration since the last committed
-//! one does not stand; a leader whom its committed configuration does not know is handing over. Nothing at or below the
+//! one stands only as [`Raft::may_stand`] says;
+//! a leader whom its committed configuration does not know is handing over. Nothing at or below the
 //! commit index is ever truncated. Of the group (asserted in `tests`): election safety, log matching, leader
 //! completeness, state machine safety (figure 3.2).
 //!

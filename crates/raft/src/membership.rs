@@ -110,8 +110,12 @@ impl Raft {
     /// one. A server that its own log removes goes on standing until that is committed, for it may be the only one
     /// whose log can win (section 4.2.2, figure 4.6).
     ///
-    /// So may a learner that is asked for its vote, by an entry that it lacks, and has the better log: those who need
-    /// its vote do not get it, and may refuse all others. Neither counts itself, and both hand over once elected.
+    /// So may a learner that has refused a pre-vote because its own log is better. To be asked, it must be a voter in
+    /// the asker's log, by a promotion that its own lacks. The asker cannot win without it, and may in turn refuse all
+    /// others: then only the learner can be elected.
+    ///
+    /// This is safe because the proof (section 3.6.3) needs votes from a majority of the candidate's configuration, not
+    /// that the candidate be in it. Neither counts its own vote, and both hand over once elected.
     pub fn may_stand(&self) -> bool {
         self.is_needed
             || self.log.configurations_from(self.commit).any(|some| some.votes(self.config.id))
