@@ -9,6 +9,11 @@ use stdx::{Mutant, Planted};
 use storage::Weigh;
 use wire::Wire;
 
+/// An encoding has no more bytes beside key and string.
+const AROUND: usize = 72;
+/// No longer buffer is kept: each of thousands of groups has one.
+const KEPT: usize = 8 << 10;
+
 /// The sum, and how far a scan is.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sum {
@@ -25,10 +30,17 @@ pub(crate) struct Sum {
 /// What an entry adds to the sum; `buffer` is for its encoding. A large collection keeps a digest of its elements.
 pub(crate) fn weigh(key: &[u8], entry: &Entry, buffer: &mut Vec<u8>) -> u64 {
     buffer.clear();
+    if let crate::value::Value::String(bytes) = &entry.value {
+        buffer.reserve(key.len() + bytes.len() + AROUND);
+    }
     key.len().encode(buffer);
     buffer.extend_from_slice(key);
     entry.encode_brief(buffer);
-    storage::hash_of(buffer)
+    let weight = storage::hash_of(buffer);
+    if buffer.capacity() > KEPT {
+        *buffer = Vec::new();
+    }
+    weight
 }
 
 impl Sum {

@@ -6,7 +6,7 @@ use crate::events::Change;
 use crate::value::{Kind, Value};
 use crate::{Context, Unready};
 use core::cell::Cell;
-use stdx::{Bytes, Planted};
+use stdx::{Bytes, Edition, Planted};
 use storage::Scanned;
 use wire::resp::{Args, Reply};
 
@@ -79,8 +79,8 @@ impl<'a> View<'a> {
     }
 
     /// See [`Db::begin`].
-    pub(crate) fn is_strict(&self) -> bool {
-        self.db.is_strict()
+    pub(crate) fn edition(&self) -> Edition {
+        self.db.edition()
     }
 
     /// How many keys there are.
@@ -159,6 +159,11 @@ impl<'a> Writer<'a> {
     /// The state as it is now.
     pub(crate) fn view(&self) -> View<'_> {
         View::new(self.db, self.cx)
+    }
+
+    /// See [`Db::room_for_pending`].
+    pub(crate) fn room_for_pending(&self, group: &[u8], consumer: &[u8]) -> usize {
+        self.db.room_for_pending(group, consumer)
     }
 
     /// What the command may know.

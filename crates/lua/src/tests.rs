@@ -1,4 +1,5 @@
 use crate::{Failure, Fault, Heap, Host, Limits, Value, Vm};
+use stdx::Edition;
 
 struct Nobody;
 
@@ -8,7 +9,7 @@ impl Host for Nobody {
     }
 }
 
-const LIMITS: Limits = Limits { steps: 500_000, bytes: 16 << 20, strict: true };
+const LIMITS: Limits = Limits { steps: 500_000, bytes: 16 << 20, edition: Edition::NEWEST };
 
 /// What a script returns, as text; errors begin with `!`.
 fn run(source: &str) -> String {
@@ -357,7 +358,11 @@ fn strict_limits_count_what_was_free() {
             "local s = (' '):rep(2e4) local t, open, many = {{[s] = next}}, '[' .. s, ('%0'):rep(300) .. '%9' \
              for i = 1, 100 do pcall({call}) end return 1"
         );
-        assert_eq!(run_within(Limits { strict: false, ..limits }, &source), "1", "{call}");
+        assert_eq!(
+            run_within(Limits { edition: Edition::First, ..limits }, &source),
+            "1",
+            "{call}"
+        );
         assert_eq!(run_within(limits, &source), "!it takes too many steps", "{call}");
     }
 }
@@ -385,7 +390,11 @@ fn code_and_captures_count() {
             "too much memory",
         ),
     ] {
-        assert_eq!(run_within(Limits { strict: false, ..limits }, source), "nil", "{source}");
+        assert_eq!(
+            run_within(Limits { edition: Edition::First, ..limits }, source),
+            "nil",
+            "{source}"
+        );
         assert!(run_within(limits, source).contains(end), "{source}");
     }
     let dropped = "for i = 1, 20 do assert(loadstring(('f()'):rep(1e3))) end";
@@ -395,7 +404,7 @@ fn code_and_captures_count() {
 #[test]
 fn nan_has_no_sign() {
     let source = "local t = {[0.5] = 1} return next(t, 0/0) == next(t, -(0/0))";
-    assert_eq!(run_within(Limits { strict: false, ..LIMITS }, source), "false");
+    assert_eq!(run_within(Limits { edition: Edition::First, ..LIMITS }, source), "false");
     assert_eq!(run(source), "true");
 }
 

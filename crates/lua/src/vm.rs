@@ -9,6 +9,7 @@ use crate::table::Table;
 use crate::value::Value;
 use alloc::rc::Rc;
 use core::fmt;
+use stdx::Edition;
 
 /// How many functions may be under way, as in Lua 5.1.
 const CALLS: usize = 20_000;
@@ -24,9 +25,9 @@ pub struct Limits {
     pub steps: u64,
     /// Bytes of strings and tables at once.
     pub bytes: usize,
-    /// Whether all is counted. If not, some work and compiled code are free and `next` sees the sign of a NaN, as
+    /// What is counted. In the first, some work and compiled code are free and `next` sees the sign of a NaN, as
     /// scripts in older logs expect.
-    pub strict: bool,
+    pub edition: Edition,
 }
 
 /// Functions that the embedder adds.
@@ -93,7 +94,7 @@ pub struct Vm<'h> {
     /// How many results the last operation left that leaves all.
     pub(crate) many: usize,
     pub(crate) steps: u64,
-    pub(crate) strict: bool,
+    pub(crate) edition: Edition,
     nested: usize,
     /// How many values are held as `...`.
     held: usize,
@@ -123,7 +124,7 @@ impl<'h> Vm<'h> {
         let frame = Frame { closure, pc: 0, locals: 0, varargs: Vec::new(), want: 0 };
         let (callers, operands, locals) = (Vec::new(), Vec::new(), Vec::new());
         let (many, nested, held, chunk) = (0, 0, 0, String::new());
-        let Limits { steps, strict, .. } = limits;
+        let Limits { steps, edition, .. } = limits;
         Vm {
             heap,
             host,
@@ -135,7 +136,7 @@ impl<'h> Vm<'h> {
             locals,
             many,
             steps,
-            strict,
+            edition,
             nested,
             held,
             chunk,
@@ -188,9 +189,13 @@ impl<'h> Vm<'h> {
     /// Makes a function of a script.
     pub(crate) fn load(&mut self, chunk: &str, source: &[u8]) -> Result<Value, Fault> {
         self.spend(source.len())?;
-        let proto = match compile(&self.heap, chunk, source, self.strict.then_some(&mut self.steps))
-        {
-            Err(_) if self.strict && self.steps == 0 => return Err(self.exhausted()),
+        let proto = match compile(
+            &self.heap,
+            chunk,
+            source,
+            self.edition.is_strict().then_some(&mut self.steps),
+        ) {
+            Err(_) if self.edition.is_strict() && self.steps == 0 => return Err(self.exhausted()),
             proto => proto.map_err(Fault::Text)?,
         };
         Ok(Value::Function(Rc::new(Closure::new(&self.heap, proto, Vec::new()))))
@@ -207,9 +212,9 @@ impl<'h> Vm<'h> {
         self.room(0)
     }
 
-    /// Pays for reading or copying so many bytes, if limits are [strict](Limits::strict).
+    /// Pays for reading or copying so many bytes, if limits are [strict](Edition::is_strict).
     pub(crate) fn read(&mut self, bytes: usize) -> Result<(), Fault> {
-        if self.strict { self.spend(bytes / 16) } else { Ok(()) }
+        if self.edition.is_strict() { self.spend(bytes / 16) } else { Ok(()) }
     }
 
     /// The same for comparing a value with others, at the price that operators pay.
@@ -225,7 +230,9 @@ impl<'h> Vm<'h> {
     ) -> Result<Option<(Value, Value)>, Fault> {
         self.compare(key)?;
         let found = match key {
-            Value::Number(number) if self.strict => table.next(&Value::Number(plain(*number))),
+            Value::Number(number) if self.edition.is_strict() => {
+                table.next(&Value::Number(plain(*number)))
+            }
             key => table.next(key),
         };
         let from = if let Value::Number(from) = key { *from as usize } else { 0 };
@@ -470,7 +477,8 @@ impl<'h> Vm<'h> {
 /// What is wrong with a text that is no script.
 pub fn check(chunk: &str, source: &[u8], mut limits: Limits) -> Result<(), String> {
     let heap = Heap::new(limits.bytes);
-    compile(&heap, chunk, source, limits.strict.then_some(&mut limits.steps)).map(|_| ())
+    compile(&heap, chunk, source, limits.edition.is_strict().then_some(&mut limits.steps))
+        .map(|_| ())
 }
 
 fn line_of(frame: &Frame) -> u32 {

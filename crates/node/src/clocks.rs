@@ -14,6 +14,9 @@
 //! That takes seconds, and one step is enough to expire every key, and to stamp a log with a time from which it never
 //! goes back. So a clock that [leaps](LEAP) ahead is not followed until a majority shows the same: meanwhile the node
 //! counts on from where it was ([`Clocks::steady`]).
+//!
+//! One that has just started has nothing to count on from. Nodes tell each other the time when they meet, which is
+//! before they elect; and a leader whom those contradict stamps its log by theirs ([`Clocks::for_log`]).
 
 use crate::api::Event;
 use crate::catalog::Standing;
@@ -64,10 +67,17 @@ pub(crate) struct Clocks {
     withheld: u64,
     /// A majority has shown about the time that is believed. Until then the clock may have leapt before the start.
     pub(crate) is_confirmed: bool,
+    /// Until then: what the clock of each peer showed last, and when that came.
+    told: BTreeMap<NodeId, (WallClock, Instant)>,
 }
 
 fn micros(span: Duration) -> i64 {
     i64::try_from(span.as_micros()).unwrap_or(i64::MAX)
+}
+
+/// What a clock shows now that showed `wall` at a time.
+fn count_on(now: Now, (wall, at): (WallClock, Instant)) -> u64 {
+    wall.0.saturating_add_signed(micros(now.mono.since(at)))
 }
 
 /// By how much two clocks may differ that are right.
@@ -78,9 +88,7 @@ fn allowed(now: Now) -> i64 {
 impl Clocks {
     /// The time by which the node goes, when its machine says `now`.
     pub(crate) fn steady(&mut self, now: Now) -> Now {
-        let count_on = |(wall, at): (WallClock, Instant)| {
-            wall.0.saturating_add_signed(micros(now.mono.since(at)))
-        };
+        let count_on = |from| count_on(now, from);
         let expected = self.believed.map_or(now.wall.0, count_on);
         let leap = micros(LEAP).unsigned_abs();
         let before = self.read.replace((now.wall, now.mono)).map_or(now.wall.0, count_on);
@@ -92,6 +100,30 @@ impl Clocks {
             (self.believed, self.withheld) = (Some((now.wall, now.mono)), 0);
         }
         Now { wall: WallClock(now.wall.0 - self.withheld), ..now }
+    }
+
+    /// A peer tells the time.
+    pub(crate) fn tell(&mut self, now: Now, from: NodeId, wall: WallClock) {
+        if !self.is_confirmed {
+            self.told.insert(from, (wall, now.mono));
+        }
+    }
+
+    /// The time for a log that has `reached` one. While the clock here is unconfirmed, and more than a leap ahead of
+    /// the median of all that are known, that median. Of two the earlier: if that is the wrong one, only what is
+    /// written meanwhile expires too soon. A clock that is far behind the log is wrong, and has no say.
+    pub(crate) fn for_log(&self, now: Now, reached: WallClock) -> WallClock {
+        if self.is_confirmed {
+            return now.wall;
+        }
+        let is_behind =
+            |one: u64, other: WallClock| other.0.saturating_sub(one) > micros(LEAP).unsigned_abs();
+        let told = self.told.values().map(|it| count_on(now, *it));
+        let mut all: Vec<u64> =
+            told.filter(|it| !is_behind(*it, reached)).chain([now.wall.0]).collect();
+        all.sort_unstable();
+        let median = all[(all.len() - 1) / 2];
+        if is_behind(median, now.wall) { WallClock(median) } else { now.wall }
     }
 
     /// What the machine's clock shows at a [steady](Clocks::steady) time.
@@ -123,6 +155,7 @@ impl Clocks {
 
     /// A peer says what its clock shows. Nothing follows until it answers to what this node has said.
     pub(crate) fn heard(&mut self, now: Now, (me, from): (NodeId, NodeId), reading: &Reading) {
+        self.tell(now, from, reading.wall);
         let echo = reading.heard.iter().find(|(node, _)| *node == me);
         let round = echo.map(|(_, (sent, held))| now.mono.since(*sent).saturating_sub(*held));
         // It was read after this node had spoken, and before now.

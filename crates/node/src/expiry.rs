@@ -58,7 +58,10 @@ impl Node {
         ];
         let dues = dues.into_iter().filter(|_| group.raft.is_leading());
         let waits = dues.filter_map(|(due, pause)| {
-            let wait = Duration::from_millis(due?.saturating_sub(now.wall.millis()));
+            let (due, wall) = (due?, self.clocks.for_log(now, group.machine.time()));
+            let wait = Duration::from_millis(due.saturating_sub(wall.millis()));
+            // Another's time may be left at any moment.
+            let wait = if wall == now.wall { wait } else { wait.min(self.leaders_interval()) };
             Some(now.mono + wait.max(pause))
         });
         let deadline = waits.min();
@@ -76,7 +79,8 @@ impl Node {
     pub(crate) fn expiry_passed(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let Some(group) = self.groups.get(&id) else { return };
         let dues = [group.machine.next_expiry(), group.machine.next_timeout()];
-        let due = dues.iter().flatten().any(|at| *at <= now.wall.millis());
+        let wall = self.clocks.for_log(now, group.machine.time());
+        let due = dues.iter().flatten().any(|at| *at <= wall.millis());
         if due && group.raft.is_leading() {
             self.tick(now, id, out);
         }

@@ -229,18 +229,18 @@ impl Node {
             return Err(None);
         }
         let full = self.is_full() && !self.on_disk.contains(&id);
-        let (limit, strict) = (self.config.max_value, self.level >= crate::level::STRICT);
+        let (limit, edition) = (self.config.max_value, crate::level::edition(self.level));
         let Some(group) = self.groups.get_mut(&id) else { return Err(None) };
         if group.is_quarantined() {
             return Err(None);
         }
-        let stamp = now.wall.max(group.machine.time());
+        let stamp = self.clocks.for_log(now, group.machine.time()).max(group.machine.time());
         let rng = &mut self.rng;
         let mut propose = |mut body: Body| {
             if full {
                 body.operation = body.operation.without_room();
             }
-            Proposal { stamp, seed: rng.next_u64(), limit, strict, body }
+            Proposal { stamp, seed: rng.next_u64(), limit, edition, body }
         };
         let scripts = bodies.iter().any(|body| body.operation.has_scripts());
         let payloads = if scripts && group.may_rehearse(self.config.planted) {

@@ -34,6 +34,7 @@
 //! | | several owners of a partition leave |
 //! | 17 | strict entries: what one adds is bounded; scripts pay for all they do, and keep to `max-value`; |
 //! | | a node may leave while a move takes up all nodes; over quorums, late writes are fenced off |
+//! | 18 | entries of the third [`Edition`]; nodes that meet tell each other the time |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -45,10 +46,19 @@ use crate::message::{Content, GroupId, Packet};
 use crate::peers::ALIVE;
 use crate::state::Node;
 use protocol::Effects;
-use stdx::{Mutant, NodeId, Now, Position};
+use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 17;
+pub const LEVEL: u16 = 18;
+
+/// The newest rules for entries that all nodes know at a level.
+pub(crate) fn edition(level: u16) -> Edition {
+    match level {
+        ..STRICT => Edition::First,
+        STRICT => Edition::Second,
+        _ => Edition::Third,
+    }
+}
 
 /// How a node says its level: as `Applying` of a group that there is not, which release 0.1 ignores.
 pub(crate) fn word(level: u16) -> GroupId {
@@ -174,6 +184,8 @@ pub(crate) const STRICT: u16 = 17;
 pub(crate) const FENCED_GAPS: u16 = 17;
 /// And a node that leaves while a move takes up all nodes.
 pub(crate) const LEAVE_AMID_MOVE: u16 = 17;
+/// And the time, as a greeting.
+pub(crate) const TIME: u16 = 18;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
@@ -197,7 +209,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
     match &packet.content {
         Content::Raft { message, .. } => packet.vouched > Position(0) || of_raft(message),
         Content::Compare { .. } | Content::Sum { .. } | Content::Diverged { .. } => true,
-        Content::Disowned { .. } | Content::Standing(_) => true,
+        Content::Disowned { .. } | Content::Standing(_) | Content::Time(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
         Content::Published { .. } | Content::Damaged { .. } => true,

@@ -190,7 +190,7 @@ impl Machine {
         if let State::Keyspace(keys) = &mut self.state {
             keys.db.set_max_value(proposal.limit);
             keys.db.expire_due(self.time.millis(), EXPIRE_PER_ENTRY);
-            keys.db.begin(proposal.strict);
+            keys.db.begin(proposal.edition);
             keys.waiters.time_out(self.time.millis());
         }
         let Some(session) = &proposal.body.session else {
@@ -334,7 +334,7 @@ impl Machine {
             return Ok(Outcome::Done(vec![reply]));
         }
         if let Some(keys) = self.keys_mut() {
-            keys.db.begin(level >= crate::level::STRICT);
+            keys.db.begin(crate::level::edition(level));
         }
         let early = self.planted.is(Mutant::ReadBeforeExpiry);
         let committed_ms = if early { now_ms } else { self.time.millis() };

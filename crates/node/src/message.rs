@@ -213,6 +213,8 @@ pub enum Content {
     },
     /// Nothing of the receiver comes over its link to the sender: it is to answer the way that this came.
     Unheard,
+    /// What the sender's clock shows, to a peer that it meets (`clocks`).
+    Time(stdx::WallClock),
     /// From the catalog's leader: keys over quorums change hands.
     Hand {
         /// The epoch that began the stage.
@@ -267,6 +269,7 @@ wire_enum!(Content, version 1 {
     70 => Gossip(packet),
     71 => Relayed { from, to, wrapped },
     72 => Unheard,
+    73 => Time(wall),
 });
 
 /// What a node writes to its log.

@@ -237,7 +237,12 @@ impl Node {
     ) {
         if let Some(level) = crate::level::heard(word).filter(|_| self.config.level > 0) {
             let peer = self.alive.0.entry(from).or_insert_with(|| Peer::new(now, &self.config));
-            peer.level = level;
+            if core::mem::replace(&mut peer.level, level) == 0
+                && level.min(self.config.level) >= crate::level::TIME
+            {
+                // Early: it promises nothing.
+                out.send_early(from, self.packet(Content::Time(now.wall)));
+            }
             self.raise_level(now, out);
         }
     }

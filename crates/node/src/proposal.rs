@@ -1,7 +1,7 @@
 //! What is replicated: a command as the leader proposes it, and what became of it.
 
 use placement::Slice;
-use stdx::{Bytes, NodeId, WallClock};
+use stdx::{Bytes, Edition, NodeId, WallClock};
 use wire::resp::{Args, Reply};
 use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 
@@ -20,19 +20,27 @@ pub struct Proposal {
     pub seed: u64,
     /// The longest value a command may make, in bytes: as the leader is configured, so that replicas agree.
     pub limit: usize,
-    /// Whether the bounds of feature level 17 hold for it ([`data::Db::begin`]).
-    pub strict: bool,
+    /// By which rules it is applied ([`data::Db::begin`]).
+    pub edition: Edition,
     /// What to do.
     pub body: Body,
 }
 
-/// A bit that no limit has. A sealed limit takes ten bytes anyway.
-const STRICT: u64 = 1 << 62;
+/// No limit has bits from here on: they say the edition. A sealed limit takes ten bytes anyway.
+const EDITION_AT: u32 = 56;
+
+fn mark(edition: Edition) -> u64 {
+    match edition {
+        Edition::First => 0,
+        Edition::Second => 0x40,
+        Edition::Third => 0x41,
+    }
+}
 
 impl Proposal {
-    /// `limit` and `strict`, as they are written.
+    /// `limit` and `edition`, as they are written.
     pub(crate) fn limits(&self) -> u64 {
-        self.limit as u64 | if self.strict { STRICT } else { 0 }
+        self.limit as u64 | mark(self.edition) << EDITION_AT
     }
 }
 
@@ -46,8 +54,11 @@ impl Wire for Proposal {
     fn decode(from: &mut Reader<'_>) -> Result<Proposal, WireError> {
         let stamp = WallClock::decode(from)?;
         let (seed, limits) = <(u64, u64)>::decode(from)?;
-        let limit = usize::try_from(limits & !STRICT).map_err(|_| WireError::Invalid("limit"))?;
-        Ok(Proposal { stamp, seed, limit, strict: limits & STRICT != 0, body: Body::decode(from)? })
+        let edition = Edition::ALL.into_iter().find(|it| mark(*it) == limits >> EDITION_AT);
+        let edition = edition.ok_or(WireError::Invalid("edition"))?;
+        let limit =
+            usize::try_from(limits % (1 << EDITION_AT)).map_err(|_| WireError::Invalid("limit"))?;
+        Ok(Proposal { stamp, seed, limit, edition, body: Body::decode(from)? })
     }
 }
 

@@ -72,8 +72,9 @@ pub(crate) struct Rates {
     peers: BTreeMap<NodeId, VecDeque<Exchange>>,
     /// The exchange with each that has met the shortest queues.
     quickest: BTreeMap<NodeId, Exchange>,
-    /// Whose clock certainly runs faster than the one here, by so many parts of a million, or slower, if below zero;
-    /// and more so than leases here allow.
+    /// Whose clock certainly runs faster than the one here, by so many parts of a million, or slower, if below zero.
+    measured: BTreeMap<NodeId, i64>,
+    /// Those of them that do so by more than leases here allow.
     differ: BTreeMap<NodeId, i64>,
     /// The clock here runs so much faster than those of most others.
     pub(crate) off: Option<i64>,
@@ -144,9 +145,17 @@ impl Rates {
 
     /// Looks at all peers anew: whose clock differs by more than `drift` allows, in a cluster of so many nodes.
     fn judge(&mut self, drift: Option<Drift>, nodes: usize) {
-        let differ = self.peers.iter().map(|(node, all)| (*node, Rates::faster(all)));
         let limit = drift.map_or(i64::MAX, allowed);
-        self.differ = differ.filter(|(_, faster)| faster.saturating_abs() > limit).collect();
+        // To start again, or to be silent for long, mends no clock.
+        self.measured.retain(|node, by| {
+            by.saturating_abs() > limit && self.peers.get(node).is_none_or(|all| all.len() < KEPT)
+        });
+        for (node, all) in &self.peers {
+            let by = self.measured.entry(*node).or_default();
+            *by = core::cmp::max_by_key(*by, Rates::faster(all), |it| it.saturating_abs());
+        }
+        self.differ.clone_from(&self.measured);
+        self.differ.retain(|_, by| by.saturating_abs() > limit);
         let mut others: Vec<i64> = self.differ.values().copied().collect();
         others.sort_unstable();
         let most = 2 * others.len() > nodes;
@@ -160,10 +169,11 @@ impl Rates {
 
     /// The lease that a group may have: the one declared, if no clock that it rests on is known to break its bound.
     pub(crate) fn lease(&self, group: &Group, declared: Option<Drift>) -> Option<Drift> {
-        let voters = group.raft.voters().iter();
-        let mut nodes = voters.filter_map(|it| group.info.keyspace.node_of(it));
+        let voters = group.raft.configuration().electors();
+        let mut nodes = voters.iter().filter_map(|it| group.info.keyspace.node_of(it));
         declared.filter(|drift| {
-            let breaks = |node| self.differ.get(&node).is_some_and(|by| by.abs() > allowed(*drift));
+            let breaks =
+                |node| self.measured.get(&node).is_some_and(|by| by.abs() > allowed(*drift));
             !nodes.any(breaks)
         })
     }
@@ -176,9 +186,12 @@ impl Node {
             all.back().is_some_and(|it| now.mono.since(it.came) < holds * 8)
         };
         self.rates.peers.retain(|_, all| known(all));
+        self.rates.measured.retain(|node, _| self.cluster.nodes.get(*node).is_some());
         let declared = self.groups.values().filter_map(|it| it.info.keyspace.contract.lease());
         let strictest = declared.min_by_key(|drift| drift.ppm);
-        let strictest = strictest.filter(|_| !self.config.planted.is(Mutant::TrustRates));
+        if self.config.planted.is(Mutant::TrustRates) {
+            return;
+        }
         let before = core::mem::take(&mut self.rates.differ);
         self.rates.judge(strictest, self.cluster.nodes.len());
         for group in self.groups.values_mut() {

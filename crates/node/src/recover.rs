@@ -316,7 +316,9 @@ impl Node {
             self.timers.set(Timer::Raft(id), raft.deadline());
             let keyspace = info.keyspace.name.clone();
             let kept = Kept::new(at, self.logged);
-            self.hold(id, Group::new(info, raft, machine, kept));
+            let mut group = Group::new(info, raft, machine, kept);
+            group.raft.set_lease(self.rates.lease(&group, group.info.keyspace.contract.lease()));
+            self.hold(id, group);
             Node::event(out, Event::ReplicaCreated { keyspace });
         }
     }

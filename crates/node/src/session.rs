@@ -5,6 +5,7 @@
 use crate::proposal::{Outcome, Session};
 use alloc::collections::BTreeMap;
 use stdx::{NodeId, Numbered};
+use wire::resp::Reply;
 use wire::wire_struct;
 
 /// The window of each gateway's requests. Boxed: a map takes room for eleven at once, in each of thousands of groups.
@@ -16,10 +17,45 @@ pub(crate) struct Sessions(BTreeMap<NodeId, Box<Window>>);
 struct Window {
     life: u64,
     low_water: u64,
-    outcomes: Numbered<u64, Outcome>,
+    outcomes: Numbered<u64, Remembered>,
 }
 
 wire_struct!(Window { life, low_water, outcomes });
+
+/// An outcome. It stays until its gateway writes to the group again, which after a bulk load may be never.
+#[derive(Clone, Debug, PartialEq)]
+enum Remembered {
+    /// So many times OK.
+    Oks(usize),
+    Other(Outcome),
+}
+
+impl Remembered {
+    fn of(outcome: &Outcome) -> Remembered {
+        match outcome {
+            Outcome::Done(all) if all.iter().all(|it| *it == Reply::ok()) => {
+                Remembered::Oks(all.len())
+            }
+            other => Remembered::Other(other.clone()),
+        }
+    }
+
+    fn outcome(&self) -> Outcome {
+        match self {
+            Remembered::Oks(count) => Outcome::Done(vec![Reply::ok(); *count]),
+            Remembered::Other(outcome) => outcome.clone(),
+        }
+    }
+}
+
+impl wire::Wire for Remembered {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.outcome().encode(out);
+    }
+    fn decode(from: &mut wire::Reader<'_>) -> Result<Remembered, wire::WireError> {
+        Outcome::decode(from).map(|it| Remembered::of(&it))
+    }
+}
 
 impl wire::Wire for Sessions {
     fn encode(&self, out: &mut Vec<u8>) {
@@ -50,14 +86,14 @@ impl Sessions {
         if session.sequence < window.low_water {
             return Err(Outcome::Forgotten);
         }
-        window.outcomes.get(&session.sequence).cloned().map_or(Ok(()), Err)
+        window.outcomes.get(&session.sequence).map(Remembered::outcome).map_or(Ok(()), Err)
     }
 
     /// Remembers the outcome of a request that `admit` let through.
-    pub(crate) fn remember(&mut self, session: &Session, outcome: Outcome) {
+    pub(crate) fn remember(&mut self, session: &Session, outcome: &Outcome) {
         let window = self.0.get_mut(&session.node).expect("admitted a moment ago");
         assert_eq!(window.life, session.life, "remembering for another life");
-        let before = window.outcomes.insert(session.sequence, outcome);
+        let before = window.outcomes.insert(session.sequence, Remembered::of(outcome));
         assert!(before.is_none(), "request {} executed twice", session.sequence);
     }
 
@@ -67,7 +103,7 @@ impl Sessions {
         let others = numbers.iter().filter(|number| **number != session.sequence);
         for number in others.filter(|number| **number >= window.low_water) {
             if !window.outcomes.contains_key(number) {
-                window.outcomes.insert(*number, Outcome::Forgotten);
+                window.outcomes.insert(*number, Remembered::of(&Outcome::Forgotten));
             }
         }
     }

@@ -218,6 +218,7 @@ impl Node {
             Content::Holds { version, held } => self.hear_holds(from, (version, held), out),
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
+            Content::Time(wall) => self.clocks.tell(now, from, wall),
             Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Applying { group } => self.hear_alive(now, (from, group), out),
             Content::Dismissed { disk } if disk == self.identity.disk => self.dismissed(out),

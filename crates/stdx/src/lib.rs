@@ -1,4 +1,5 @@
-//! What `core` could hold but does not: seeded randomness, time as plain values, node ids and sets of them.
+//! What `core` could hold but does not: seeded randomness, time as plain values, node ids and sets of them;
+//! and names that several crates share: planted bugs, editions.
 //!
 //! Everything above this crate is deterministic because it can only get time and chance from here, as
 //! arguments. Nothing in it reads a clock, an environment or an entropy source.
@@ -7,6 +8,7 @@
 extern crate alloc;
 
 mod digest;
+mod edition;
 mod mutant;
 mod node;
 mod numbered;
@@ -19,6 +21,7 @@ mod time;
 mod timers;
 
 pub use digest::Digest;
+pub use edition::Edition;
 pub use mutant::Mutant;
 pub use node::{NodeId, NodeSet};
 pub use numbered::Numbered;

@@ -67,6 +67,9 @@ impl fmt::Display for FrameError {
 
 impl core::error::Error for FrameError {}
 
+/// A reader that holds nothing keeps no more room.
+const KEPT: usize = 4 << 20;
+
 /// One frame, borrowed from its reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
@@ -113,6 +116,9 @@ impl FrameReader {
         if self.at == self.end || self.at > SLACK {
             self.bytes.copy_within(self.at..self.end, 0);
             (self.at, self.end) = (0, self.held());
+        }
+        if self.end == 0 && self.bytes.len() > KEPT.max(len) {
+            self.bytes = Vec::new();
         }
         if self.bytes.len() < self.end + len {
             self.bytes.resize(self.end + len, 0);

@@ -4,6 +4,7 @@
 use super::Db;
 use crate::spec::Spec;
 use crate::value::Value;
+use stdx::Edition;
 use wire::resp::Reply;
 
 /// So many bytes an entry adds beside the longest value, before commands that add are refused.
@@ -16,7 +17,7 @@ const EACH: usize = 128;
 /// Of the entry that is being applied: no part of the state.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Growth {
-    strict: bool,
+    edition: Edition,
     /// What it has added, less what it has removed.
     bytes: i64,
 }
@@ -35,23 +36,35 @@ impl Growth {
     }
 
     fn exceeds(&self, most: usize) -> bool {
-        self.strict && self.bytes > most as i64
+        self.edition.is_strict() && self.bytes > most as i64
     }
 }
 
 impl Db {
-    /// An entry or a read begins. If it is `strict`, what it adds is bounded, and its scripts pay for all they do.
-    pub fn begin(&mut self, strict: bool) {
-        self.growth = Growth { strict, bytes: 0 };
+    /// An entry or a read begins. It goes by the rules of `edition`.
+    pub fn begin(&mut self, edition: Edition) {
+        self.growth = Growth { edition, bytes: 0 };
     }
 
-    pub(crate) fn is_strict(&self) -> bool {
-        self.growth.strict
+    /// As [`Db::begin`] was told.
+    pub fn edition(&self) -> Edition {
+        self.growth.edition
     }
 
     /// Whether the rest of a pipeline is left to another entry.
     pub fn has_grown_enough(&self) -> bool {
         self.growth.exceeds(ENOUGH)
+    }
+
+    /// How many entries of streams a command may make pending for a consumer; one at least, which costs about what the
+    /// command does. Each holds both names twice.
+    pub(crate) fn room_for_pending(&self, group: &[u8], consumer: &[u8]) -> usize {
+        if self.edition() < Edition::Third {
+            return usize::MAX;
+        }
+        let grown = usize::try_from(self.growth.bytes).unwrap_or(0);
+        let left = self.max_value.saturating_add(MOST).saturating_sub(grown);
+        (left / (EACH + 2 * (group.len() + consumer.len()))).max(1)
     }
 
     /// Refuses a command that may add, once the entry has added too much. Those that wait only move an element, and

@@ -4,7 +4,7 @@ use super::message::*;
 use super::{Error, PREFIX, command};
 use crate::{Context, Db, Unready, execute, read};
 use prost::Message;
-use stdx::{Mutant, Planted, Prng};
+use stdx::{Edition, Mutant, Planted, Prng};
 use wire::resp::{Args, Reply};
 
 #[derive(Default)]
@@ -199,6 +199,6 @@ fn long_values_that_are_sorted_count_in_a_strict_entry() {
     let sorted = RangeRequest { sort_target: SortTarget::Value.into(), keys_only: true, ..all() };
     let request = txn(("a", 1), &vec![Request::Range(sorted); 100], &[]);
     assert!(store.ask(request.clone()).is_ok());
-    store.db.begin(true);
+    store.db.begin(Edition::NEWEST);
     assert_eq!(store.ask(request), Err(Error::TOO_MANY.into()));
 }

@@ -178,7 +178,7 @@ impl Library {
         let view = View::new(&db, Context::default());
         let mut redis = Redis::new(Access::Read(&view), Vec::new(), Reach::Near, false);
         redis.registry = Some(Rc::clone(&registry));
-        redis.strict = true; // No log depends on it.
+        redis.edition = stdx::Edition::NEWEST; // No log depends on it.
         // It runs at one node, while others wait for that.
         let mut vm = Vm::new(&mut redis, Limits { steps: LIMITS.steps / 10, ..LIMITS });
         let table = library(vm.heap(), true);

@@ -26,10 +26,11 @@ use alloc::rc::Rc;
 use library::Registry;
 use lua::{Failure, Limits, Value, Vm};
 use redis::Redis;
+use stdx::Edition;
 use wire::resp::{Args, Reply};
 
 /// Its own steps take a second or so at most, and less than a node may be silent for. What it calls takes its own time.
-const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20, strict: true };
+const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20, edition: Edition::NEWEST };
 /// What errors call a script.
 const CHUNK: &str = "user_script";
 
@@ -115,7 +116,7 @@ fn run_for(
     let registry = Rc::new(Registry::default());
     redis.registry = header.calls.is_some().then(|| Rc::clone(&registry));
     redis.caller = caller;
-    let limits = Limits { steps, strict: redis.strict, ..LIMITS };
+    let limits = Limits { steps, edition: redis.edition, ..LIMITS };
     let mut vm = Vm::new(&mut redis, limits);
     vm.seed(seed);
     let table = |range: core::ops::Range<usize>| {

@@ -7,7 +7,7 @@ use crate::spec::{Group, Run, Spec, arity_ok, keys, lookup};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use lua::{Fault, Heap, Host, Value};
-use stdx::{Mutant, Planted, Prng};
+use stdx::{Edition, Mutant, Planted, Prng};
 use wire::resp::{Args, Reply};
 
 /// Its functions, in the order of their numbers.
@@ -79,7 +79,7 @@ pub(super) struct Redis<'s, 'd, 'c> {
     /// The bytes of all arguments so far.
     passed: usize,
     /// See [`crate::Db::begin`].
-    pub(super) strict: bool,
+    pub(super) edition: Edition,
     max_value: usize,
 }
 
@@ -97,7 +97,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             Access::Write(writer) => &writer.view(),
         };
         let (cx, planted) = (view.cx(), view.planted());
-        let (strict, max_value) = (view.is_strict(), view.max_value());
+        let (edition, max_value) = (view.edition(), view.max_value());
         let (resp3, seed, registry, unready) = (false, cx.seed, None, false);
         Redis {
             caller: None,
@@ -111,7 +111,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             registry,
             unready,
             passed: 0,
-            strict,
+            edition,
             max_value,
         }
     }
@@ -139,7 +139,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if !arity_ok(spec, args) {
             return Err("ERR Wrong number of args calling Redis command from script".into());
         }
-        if self.strict && args.iter().any(|word| word.len() > self.max_value) {
+        if self.edition.is_strict() && args.iter().any(|word| word.len() > self.max_value) {
             return Err(format!(
                 "ERR an argument is longer than max-value ({} bytes)",
                 self.max_value
@@ -266,7 +266,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
     fn pass(&mut self, bytes: usize) -> Result<(), Fault> {
         match &mut self.caller {
             Some(caller) => caller.spend((bytes / BYTES_A_STEP) as u64, 0),
-            None if self.strict => {}
+            None if self.edition.is_strict() => {}
             None => return Ok(()),
         }
         self.passed += bytes;
@@ -316,7 +316,7 @@ fn is_error(value: &Value) -> bool {
 
 impl Host for Redis<'_, '_, '_> {
     fn call(&mut self, heap: &Heap, function: u8, given: &[Value]) -> Result<Vec<Value>, Fault> {
-        let walks = self.strict && FUNCTIONS[usize::from(function)] == REGISTER;
+        let walks = self.edition.is_strict() && FUNCTIONS[usize::from(function)] == REGISTER;
         self.pass(length(given) + if walks { named_length(given) } else { 0 })?;
         let throw = |text: &str| Err(Fault::Thrown(error(heap, text)));
         let line = |name: &str| match given {

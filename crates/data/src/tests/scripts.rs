@@ -2,7 +2,7 @@
 
 use super::{at, workload::Workload};
 use crate::{Db, execute};
-use stdx::{Mutant, Planted, Prng};
+use stdx::{Edition, Mutant, Planted, Prng};
 use wire::resp::{Args, Reply, Version};
 
 /// Calls the commands in ARGV, each behind the number of its words.
@@ -104,9 +104,9 @@ fn strict_entries_are_bounded() {
         (register("description=s"), "too many bytes"),
         ("local s=('x'):rep(1e6) for i=1,2e3 do rawget({},s) end".into(), "too many steps"),
     ] {
-        let [before, now] = [false, true].map(|strict| {
+        let [before, now] = [Edition::First, Edition::Second].map(|edition| {
             let mut db = Db::new(1 << 20);
-            db.begin(strict);
+            db.begin(edition);
             let mut caller = crate::script::Caller::new(&|_, _| Ok(()), None);
             caller.execute(&mut db, at(1, 1), &["EVAL", &script, "0"].iter().collect())
         });
@@ -127,5 +127,40 @@ fn growth_is_that_of_the_contents() {
         let mut loaded = Db::default();
         db.each(|key, entry| loaded.insert(key, wire::decode_all(&wire::encode(entry)).unwrap()));
         assert_eq!(db.growth, loaded.growth, "seed {seed}");
+    }
+}
+
+/// What a script answers in the second edition, and in the third.
+fn before_and_after(script: &str) -> [String; 2] {
+    [Edition::Second, Edition::Third].map(|edition| {
+        let mut db = Db::new(1 << 20);
+        db.begin(edition);
+        let mut caller = crate::script::Caller::new(&|_, _| Ok(()), None);
+        seen(&caller.execute(&mut db, at(1, 1), &["EVAL", script, "0"].iter().collect()))
+    })
+}
+
+#[test]
+fn the_third_edition_differs_and_the_second_stays() {
+    let split = "local s,p=('123456789,'):rep(1e4),1 while true do \
+                 local i=s:find(',',p,true) if not i then return p end p=i+1 end";
+    let range =
+        "redis.call('zadd','z',1,'member') return redis.call('zrange','z',0,-1,'limit',5,-1)";
+    let full = |call: &str| {
+        format!(
+            "for i=1,99 do redis.call('xadd','s',i,'f','v') end redis.call('xgroup','create','s','g',0) \
+         redis.call('xreadgroup','group','g','c','count',22,'streams','s','>') \
+         redis.call('setrange','k',1e6,'x') for i=1,300 do redis.pcall('copy','k',i) end return #redis.call{call}"
+        )
+    };
+    for (script, before, after) in [
+        (split.into(), "too many steps", "100001"),
+        (range.into(), "syntax error", "member"),
+        (full("('xreadgroup','group','g','c','streams','s','>')[1][2]"), "77", "1"),
+        (full("('xautoclaim','s','g','d',0,0)[2]"), "22", "1"),
+        (full("('xclaim','s','g','d',0,50,51,'force')"), "2", "OOM no more than 1"),
+    ] {
+        let said = before_and_after(&script);
+        assert!(said[0].contains(before) && said[1].contains(after), "{script}: {said:?}");
     }
 }

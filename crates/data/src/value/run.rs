@@ -19,6 +19,8 @@ pub(crate) struct Run<const W: usize> {
 const SLACK: usize = 16;
 /// But by so many bytes once it has them: else a run of short elements would be moved for nearly each.
 const LEAST_SLACK: usize = 24;
+/// One that is half empty, and so many bytes more, shrinks: every bound on memory goes by length.
+const MOST_SLACK: usize = 1024;
 
 /// The first string, and what follows it. Most are short, and whoever looks for one passes many.
 #[inline]
@@ -118,6 +120,10 @@ impl<const W: usize> Run<W> {
         from.by_ref().take(count).for_each(each);
         let end = self.bytes.len() - from.rest.len();
         self.bytes.drain(offset..end);
+        let left = self.bytes.len();
+        if self.bytes.capacity() > 2 * left + MOST_SLACK {
+            self.bytes.shrink_to(left + left / SLACK);
+        }
         self.len -= u32::try_from(count).expect("a part of the run");
     }
 
@@ -205,3 +211,6 @@ impl<'a, const W: usize> Iterator for Elements<'a, W> {
         }))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -8,6 +8,10 @@
 //! What is found by key is kept in the order of an unkeyed hash of the key, then of the key: the order that cursors
 //! of SCAN are positions in.
 
+mod scrap;
+
+pub(crate) use scrap::Scrap;
+
 use super::run::{Element, Run, cost};
 use alloc::rc::Rc;
 use storage::hash_of;
@@ -287,33 +291,6 @@ impl<const W: usize> Child<W> {
     }
 }
 
-/// Nodes that no tree needs any more, taken apart a few at a time: what a million elements were in is not freed at
-/// once.
-#[derive(Clone, Debug)]
-pub(crate) struct Scrap<const W: usize>(Vec<Rc<Node<W>>>);
-
-impl<const W: usize> Default for Scrap<W> {
-    fn default() -> Scrap<W> {
-        Scrap(Vec::new())
-    }
-}
-
-impl<const W: usize> Scrap<W> {
-    pub(crate) fn add(&mut self, tree: Tree<W>) {
-        self.0.push(tree.root.node);
-    }
-
-    /// Frees a node; false if there is none.
-    pub(crate) fn free(&mut self) -> bool {
-        let Some(node) = self.0.pop() else { return false };
-        // What a snapshot still shares, it frees.
-        if let Ok(Node::Inner(children)) = Rc::try_unwrap(node) {
-            self.0.extend(children.into_iter().map(|child| child.node));
-        }
-        true
-    }
-}
-
 impl<const W: usize> Tree<W> {
     /// An empty tree.
     pub(crate) fn new(order: Order) -> Tree<W> {
@@ -381,13 +358,27 @@ impl<const W: usize> Tree<W> {
 
     /// Puts an element where one is whose place in the order is the same.
     pub(crate) fn replace(&mut self, at: usize, element: &Element<'_, W>) {
+        if !self.replace_in_leaf(at, element) {
+            self.remove(at, at + 1, |_| ());
+            self.insert(at, element);
+        }
+    }
+
+    /// The same, unless the leaf would have to be split.
+    fn replace_in_leaf(&mut self, at: usize, element: &Element<'_, W>) -> bool {
         let (order, weight) = (self.order, &mut self.weight);
-        weight.add(order, element);
         let (mut child, mut at) = (&mut self.root, at);
         loop {
             match Rc::make_mut(&mut child.node) {
                 Node::Leaf(run) => {
-                    return run.replace(at, element, |before| weight.take(order, &before));
+                    let is_crowded =
+                        run.len() > 1 && run.bytes_len() + cost(element) > 2 * LEAF_BYTES;
+                    if is_crowded && cost(element) > cost(&run.get(at)) {
+                        return false;
+                    }
+                    weight.add(order, element);
+                    run.replace(at, element, |before| weight.take(order, &before));
+                    return true;
                 }
                 Node::Inner(children) => {
                     let (i, before) = Child::find(children, child.len, at + 1);
@@ -495,3 +486,6 @@ impl<const W: usize> Tree<W> {
         );
     }
 }
+
+#[cfg(test)]
+mod tests;

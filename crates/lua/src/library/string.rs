@@ -6,6 +6,7 @@ use super::{Results, Run, args, number, one};
 use crate::heap::Heap;
 use crate::value::Value;
 use crate::vm::{Fault, Vm};
+use stdx::Edition;
 
 pub(super) static ALL: &[(&str, Run)] = &[
     ("byte", byte),
@@ -91,7 +92,7 @@ fn captured(heap: &Heap, subject: &[u8], capture: Capture) -> Result<Value, Faul
 }
 
 fn all_captured(matcher: &mut Matcher<'_, '_, '_>, whole: (usize, usize)) -> Results {
-    if matcher.vm.strict {
+    if matcher.vm.edition.is_strict() {
         // Captures may lie within each other, and each is a copy.
         let length = |it: &Capture| if let Capture::Part(from, to) = it { to - from } else { 0 };
         let bytes = matcher.captures.iter().map(length).sum();
@@ -112,11 +113,13 @@ fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
     vm.read(pattern.len())?;
     let special = pattern.iter().any(|byte| b"^$*+?.([%-".contains(byte));
     if find && (plain || !special) {
-        vm.spend((text.len() - start) / 8)?;
+        let (rest, pays_first) = (text.len() - start, vm.edition < Edition::Third);
+        vm.spend(if pays_first { rest / 8 } else { 0 })?;
         let found = match pattern.len() {
             0 => Some(0),
             _ => position(vm, &text[start..], &pattern)?,
         };
+        vm.spend(if pays_first { 0 } else { found.unwrap_or(rest) / 8 })?;
         return Ok(match found {
             Some(at) => {
                 let first = start + at + 1;

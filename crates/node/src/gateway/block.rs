@@ -89,6 +89,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let patience = data::patience(&args)?.map_or(FOR_EVER, Duration::from_millis);
+        let args = args.alone(); // It may wait for hours, and came with others.
         let usual = self.config.request_timeout;
         let conn = self.conn(id);
         conn.limit = Some(now.mono + patience.min(FOR_EVER) + conn.timeout.unwrap_or(usual));

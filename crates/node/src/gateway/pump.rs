@@ -149,6 +149,9 @@ impl Node {
             }
         }
         let conn = self.gateway.conns.get_mut(&id).expect("still open");
+        if conn.queue.is_empty() {
+            conn.queue = Default::default(); // The next commands bring their own.
+        }
         self.gateway.counters.commands += conn.answered as u64;
         if conn.is_stranger == conn.authenticated {
             conn.is_stranger = !conn.authenticated;

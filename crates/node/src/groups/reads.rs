@@ -153,7 +153,9 @@ impl Node {
         {
             return; // Not confirmed, or not there yet.
         }
-        let wall = *read.wall.get_or_insert(now.wall);
+        // No later than what a tick would commit, though the clock was set back.
+        let wall = self.clocks.for_log(now, group.machine.time());
+        let wall = wall.min(*read.wall.get_or_insert(wall));
         let seed = *read.seed.get_or_insert(seed);
         if let Operation::Survey { keyspace, slice } = &read.body.operation {
             // The disk is spared a sample that nobody would go by.

@@ -73,13 +73,13 @@ impl Together {
 
 /// What a session remembers of an outcome. Long replies are not kept: a retry of such a request, after its answer
 /// was lost, ends as unknown, and sessions stay small enough for the first chunk of a snapshot.
-pub(super) fn memorable(outcome: &Outcome) -> Outcome {
+pub(super) fn memorable(outcome: &Outcome) -> &Outcome {
     const KEPT: usize = 16 << 10;
     match outcome {
         Outcome::Done(replies) if replies.iter().map(Reply::weight).sum::<usize>() > KEPT => {
-            Outcome::Forgotten
+            &Outcome::Forgotten
         }
-        outcome => outcome.clone(),
+        outcome => outcome,
     }
 }
 

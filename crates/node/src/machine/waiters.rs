@@ -15,7 +15,7 @@ use crate::group::Asker;
 use crate::proposal::{Operation, Outcome, Session};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use data::{Context, Group};
-use stdx::{Bytes, Mutant, NodeId};
+use stdx::{Bytes, Edition, Mutant, NodeId};
 use wire::resp::{Args, Reply};
 use wire::{Reader, Wire, WireError, wire_struct};
 
@@ -123,7 +123,7 @@ impl Waiters {
     /// The wait at `place` is over, and its gateway will hear how.
     fn end(&mut self, place: u64, outcome: Outcome) {
         let Some(waiter) = self.leave(place) else { return };
-        self.ended.insert(waiter.asker, super::memorable(&outcome));
+        self.ended.insert(waiter.asker, super::memorable(&outcome).clone());
         self.news.push((waiter.asker, outcome));
     }
 
@@ -272,7 +272,8 @@ impl Keys {
         }
         let mut ready: VecDeque<Bytes> = data::command_keys(args).map(Bytes::from).collect();
         let scripted = data::lookup(args.name()).is_some_and(|spec| spec.group == Group::Scripting);
-        let flushes = args.name().to_ascii_lowercase().starts_with(b"flush");
+        let flushes = args.name().to_ascii_lowercase().starts_with(b"flush")
+            || scripted && self.db.edition() >= Edition::Third;
         if flushes && self.db.was_cleared_by(cx.index) || scripted && !self.db.misses() {
             // It may have changed keys that it does not name. A script cannot if its table is on disk: they are not
             // at hand, unless it was just emptied.

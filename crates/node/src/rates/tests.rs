@@ -62,3 +62,17 @@ fn distance_is_no_queue_and_a_longer_route_is_one_only_for_a_time() {
     assert_eq!(queueing(2, 300, 100), 0, "a full uplink would follow the leadership");
     assert_eq!([queueing(3, 100, 200), queueing(1_003, 100, 200)], [100, 0]);
 }
+
+#[test]
+fn a_wrong_clock_stays_so_across_a_restart_until_it_has_agreed_for_long() {
+    let (peer, mut rates) = (NodeId(2), Rates::default());
+    let mut is_wrong = |exchanges: usize, faster| {
+        let all = (1..=exchanges as u64).map(|n| exchange(n * 1_000_000, (10, 10), faster));
+        rates.forget(peer);
+        rates.peers.insert(peer, all.collect());
+        rates.judge(Some(Drift { ppm: 500 }), 3);
+        rates.is_wrong(peer)
+    };
+    assert!(!is_wrong(2, 0) && is_wrong(2, 10_000));
+    assert!(is_wrong(0, 0) && is_wrong(KEPT - 1, 0) && !is_wrong(KEPT, 0));
+}

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::proposal::{Body, Item, Operation, Session};
-use stdx::{NodeId, Prng};
+use stdx::{Edition, NodeId, Prng};
 
 const NONE: Planted = Planted::NONE;
 
@@ -16,7 +16,7 @@ fn proposal(prng: &mut Prng) -> Proposal {
     };
     let body = Body { session: prng.chance(1, 2).then_some(session), epoch: 4, operation };
     let (stamp, seed) = (WallClock(prng.next_u64() >> prng.below(64)), prng.next_u64());
-    Proposal { stamp, seed, limit: 1 << prng.below(34), strict: false, body }
+    Proposal { stamp, seed, limit: 1 << prng.below(34), edition: Edition::First, body }
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_snapshot_of_release_0_1_is_taken_as_it_is() {
 #[test]
 fn a_strict_command_is_no_longer() {
     let old = proposal(&mut Prng::new(1));
-    let new = Proposal { strict: true, limit: 3, ..old.clone() };
+    let new = Proposal { edition: Edition::Second, limit: 3, ..old.clone() };
     assert_eq!(new.limits(), 0x4000_0000_0000_0003, "logs have it so");
     let sealed = command(7, &new, &mut Vec::new());
     assert_eq!(sealed.len(), command(7, &old, &mut Vec::new()).len());

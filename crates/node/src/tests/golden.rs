@@ -20,7 +20,7 @@ use crate::replay::Replay;
 use crate::restore::Load;
 use crate::{Given, Piece, Question};
 use placement::Slice;
-use stdx::{Bytes, Duration, Instant, NodeId, Planted, Position, WallClock};
+use stdx::{Bytes, Duration, Edition, Instant, NodeId, Planted, Position, WallClock};
 use storage::TableId;
 use wire::Wire;
 use wire::resp::{Args, Reply};
@@ -340,6 +340,7 @@ fn contents() -> Vec<(&'static str, Content)> {
                 message: bytes("m"),
             },
         ),
+        ("time", Content::Time(WallClock(300))),
     ]
 }
 
@@ -421,7 +422,10 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
     let keyspace = || Machine::keyspace(data::Db::default(), Planted::NONE);
     let after = |mut machine: Machine, operation: Operation| {
         let body = Body { epoch: 1, ..body(operation) };
-        machine.apply(1, &Proposal { stamp: WallClock(1), seed: 2, limit: 3, strict: false, body });
+        machine.apply(
+            1,
+            &Proposal { stamp: WallClock(1), seed: 2, limit: 3, edition: Edition::First, body },
+        );
         machine.freeze()
     };
     let fence = Operation::Fence { name: "account".into(), epoch: 5 };
@@ -464,7 +468,7 @@ fn golden() {
             stamp: WallClock(1),
             seed: 2,
             limit: 3,
-            strict: false,
+            edition: Edition::First,
             body: body(operation),
         };
         now += &line("proposal", name, &proposal);
@@ -494,7 +498,8 @@ fn golden() {
 /// A sealed command and chunk, keys as a backup of either table has them, and a piece of its log.
 fn sealed_and_exported() -> Vec<Vec<u8>> {
     let body = body(Operation::Batch(vec![Item::Command(args("SET k v PX 5"))]));
-    let proposal = Proposal { stamp: WallClock(1), seed: 2, limit: 3, strict: false, body };
+    let proposal =
+        Proposal { stamp: WallClock(1), seed: 2, limit: 3, edition: Edition::First, body };
     let sealed = crate::seal::command(1, &proposal, &mut Vec::new()).to_vec();
     let chunk = crate::seal::Chunks::new(1, 1, Planted::NONE).seal(b"content", true).to_vec();
     let mut machine = Machine::keyspace(data::Db::default(), Planted::NONE);
@@ -518,7 +523,7 @@ fn restored_from(bytes: &[u8]) {
             let body = Body { session: None, epoch: 1, operation: Operation::Load(load) };
             machine.apply(
                 index,
-                &Proposal { stamp: WallClock(1), seed: 2, limit: 3, strict: false, body },
+                &Proposal { stamp: WallClock(1), seed: 2, limit: 3, edition: Edition::First, body },
             );
         }
         machine.check();
@@ -538,7 +543,7 @@ fn damaged_bytes_never_panic() {
             stamp: WallClock(1),
             seed: 2,
             limit: 3,
-            strict: false,
+            edition: Edition::First,
             body: body(operation),
         };
         samples.push(wire::encode(&proposal));

@@ -5,7 +5,7 @@ use super::{Trio, config};
 use crate::{Body, CATALOG_GROUP, Config, Item, Machine, Operation, Proposal};
 use alloc::collections::{BTreeMap, BTreeSet};
 use stdx::NodeId;
-use stdx::{Mutant, Planted, WallClock};
+use stdx::{Edition, Mutant, Planted, WallClock};
 use wire::resp::Reply;
 
 impl Trio {
@@ -323,7 +323,13 @@ fn after_a_late_piece(planted: Planted) -> String {
         let body = Body { session: None, epoch: 9, operation };
         machine.apply(
             index,
-            &Proposal { stamp: WallClock(index), seed: 1, limit: 1000, strict: true, body },
+            &Proposal {
+                stamp: WallClock(index),
+                seed: 1,
+                limit: 1000,
+                edition: Edition::NEWEST,
+                body,
+            },
         );
     }
     let args = ["GET", "k"].into_iter().map(str::as_bytes).collect();

@@ -317,3 +317,15 @@ fn who_waits_is_told_of_a_drop_that_its_node_has_missed() {
     trio.turns(5_000);
     assert_eq!(trio.given(2, 1), "-UNKNOWN outcome: the partition has ended while this waited");
 }
+
+#[test]
+fn a_script_that_flushes_a_table_on_disk_ends_the_wait_for_a_group() {
+    let mut trio = settled();
+    assert_eq!(
+        trio.run(0, 1, &["KEYSPACE CREATE d TABLE disk", "XGROUP CREATE d:s g 0 MKSTREAM"]),
+        "+OK +OK"
+    );
+    trio.send(1, 1, "XREADGROUP GROUP g a BLOCK 0 STREAMS d:s >");
+    trio.send(0, 1, "EVAL redis.call('flushdb') 1 d:other");
+    assert_eq!(trio.given(1, 1), "-UNBLOCKED the stream key no longer exists");
+}

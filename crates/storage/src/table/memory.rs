@@ -249,6 +249,9 @@ impl<E> Map<E> {
         let index = shard.bucket(hash);
         let bucket = shard.buckets.get_mut(index)?;
         let slot = bucket.slots.remove(bucket.position(hash, key)?);
+        if bucket.slots.capacity() > 3 * bucket.slots.len() {
+            bucket.slots.shrink_to_fit(); // Only keys that are there count towards a node's memory.
+        }
         bucket.tag();
         shard.len -= 1;
         if shard.len == 0 {

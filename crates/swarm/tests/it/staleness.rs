@@ -25,7 +25,7 @@ fn reads_are_as_stale_as_reported() {
         cluster.world.ids().filter(|node| core(&cluster, *node).is_owner()).collect();
     assert_eq!(owners.len(), 3);
     let mut stale = [(0u32, 0u32); MOMENTS.len()];
-    for number in 0..1200 {
+    for number in 0..4800 {
         let (writer, reader) = (*prng.pick(&owners), *prng.pick(&owners));
         let moment = number % MOMENTS.len();
         assert_eq!(cluster.ask(writer, &format!("SET k:{number} x")), "+OK");

@@ -5,6 +5,7 @@ use crate::commands::{integer, lists};
 use crate::value::SortedSet;
 use crate::view::{View, Writer};
 use core::ops::Range;
+use stdx::Edition;
 use wire::resp::{Args, Reply};
 
 /// What a range is given by.
@@ -104,7 +105,12 @@ struct Query<'a> {
 
 impl Query<'_> {
     /// The range begins at argument `from`; a command that says in its name by what, says so here.
-    fn parse(args: &Args, from: usize, said: Option<(By, bool)>) -> Result<Query<'_>, Reply> {
+    fn parse(
+        edition: Edition,
+        args: &Args,
+        from: usize,
+        said: Option<(By, bool)>,
+    ) -> Result<Query<'_>, Reply> {
         let (mut by, mut reverse) = said.unwrap_or((By::Rank, false));
         let (mut with_scores, mut limit, mut i) = (false, None, from + 2);
         let stores = from > 2;
@@ -121,6 +127,9 @@ impl Query<'_> {
                 () => return Err(syntax()),
             }
             i += 1;
+        }
+        if by == By::Rank && edition >= Edition::Third {
+            limit.take_if(|(_, count)| *count == -1); // Redis cannot tell it from none.
         }
         if limit.is_some() && by == By::Rank {
             return Err(Reply::err(
@@ -166,31 +175,31 @@ impl Query<'_> {
 }
 
 pub(super) fn zrange(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    Query::parse(args, 2, None)?.answer(db, args.get(1))
+    Query::parse(db.edition(), args, 2, None)?.answer(db, args.get(1))
 }
 
 pub(super) fn zrevrange(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    Query::parse(args, 2, Some((By::Rank, true)))?.answer(db, args.get(1))
+    Query::parse(db.edition(), args, 2, Some((By::Rank, true)))?.answer(db, args.get(1))
 }
 
 pub(super) fn zrangebyscore(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    Query::parse(args, 2, Some((By::Score, false)))?.answer(db, args.get(1))
+    Query::parse(db.edition(), args, 2, Some((By::Score, false)))?.answer(db, args.get(1))
 }
 
 pub(super) fn zrevrangebyscore(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    Query::parse(args, 2, Some((By::Score, true)))?.answer(db, args.get(1))
+    Query::parse(db.edition(), args, 2, Some((By::Score, true)))?.answer(db, args.get(1))
 }
 
 pub(super) fn zrangebylex(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    Query::parse(args, 2, Some((By::Lex, false)))?.answer(db, args.get(1))
+    Query::parse(db.edition(), args, 2, Some((By::Lex, false)))?.answer(db, args.get(1))
 }
 
 pub(super) fn zrevrangebylex(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    Query::parse(args, 2, Some((By::Lex, true)))?.answer(db, args.get(1))
+    Query::parse(db.edition(), args, 2, Some((By::Lex, true)))?.answer(db, args.get(1))
 }
 
 pub(super) fn zrangestore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
-    let query = Query::parse(args, 3, None)?;
+    let query = Query::parse(db.view().edition(), args, 3, None)?;
     let mut result = SortedSet::default();
     if let Some(set) = db.collection(args.get(2))? {
         query.members(set).into_iter().for_each(|(member, score)| _ = result.set(member, score));

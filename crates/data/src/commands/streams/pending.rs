@@ -125,6 +125,17 @@ enum Claimed {
 }
 
 impl Claim<'_> {
+    /// Refuses to claim so many at once that they would take all memory.
+    fn admit(&self, db: &Writer<'_>, ids: &[Id]) -> Result<(), Reply> {
+        let room = db.room_for_pending(self.group, self.consumer);
+        if ids.len() > room {
+            return Err(Reply::err(format!(
+                "OOM no more than {room} entries can be claimed at once"
+            )));
+        }
+        seldom("an entry", ids.iter())
+    }
+
     fn of(&self, stream: &mut Stream, id: Id) -> Claimed {
         let before = stream.pends(self.group, id);
         if !stream.contains(id) {
@@ -178,7 +189,7 @@ pub(super) fn xclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         keeps: db.planted().is(Mutant::ClaimKeepsOwner),
     };
     let ids: Vec<Id> = (5..args.len()).map_while(|i| ids::strict(args.get(i)).ok()).collect();
-    seldom("an entry", ids.iter())?;
+    claim.admit(db, &ids)?;
     let (mut last, mut i) = (Id::default(), 5 + ids.len());
     // A time to come, or before 1970, counts as now: clients reckon with their own clocks.
     let sane = |time: Option<i64>| {
@@ -253,6 +264,7 @@ pub(super) fn xautoclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         i += 1;
     }
     has_group(db.collection::<Stream>(args.get(1))?, args)?;
+    let count = count.min(db.room_for_pending(args.get(2), args.get(3)));
     let now_ms = db.cx().now_ms;
     let claim = Claim {
         group: args.get(2),

@@ -274,13 +274,14 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         if !stream.is_some_and(|stream| reading.is_served(stream, wish)) {
             continue;
         }
+        let room = if reading.unacknowledged { most } else { db.room_for_pending(group, name) };
         let entries = edit_for(db, key, (group, name), |stream| {
             stream.see(group, name, now_ms);
             let state = stream.group(group).unwrap_or_default();
             let mut consumer = Consumer { stream, group, name, now_ms };
             let entries = match wish {
                 Wish::Behind(id) => consumer.history(id, most),
-                _ => consumer.take(state, most, !reading.unacknowledged),
+                _ => consumer.take(state, most.min(room), !reading.unacknowledged),
             };
             Ok((entries, true))
         })?;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::proposal::{Outcome, Session};
 use data::Db;
-use stdx::{NodeId, Planted, Prng, WallClock};
+use stdx::{Edition, NodeId, Planted, Prng, WallClock};
 use wire::resp::{Args, Reply};
 
 fn machine() -> Machine {
@@ -35,7 +35,7 @@ fn round(leader: &mut Machine, bodies: &mut VecDeque<Body>, at: u64) -> Vec<(Pro
             stamp: WallClock(at * 10_000),
             seed,
             limit: 8 << 20,
-            strict: true,
+            edition: Edition::NEWEST,
             body,
         });
         asked[asked.len() - 1].clone()
@@ -157,7 +157,7 @@ fn an_entry_adds_only_so_much() {
         let (asked, logged) = round(&mut leader, &mut [body(1, batch(items))].into(), 1).remove(0);
         assert_eq!(leader.apply(1, &logged), twin.apply(1, &asked));
         assert_eq!((leader.sum(), leader.keys().unwrap().db.len()), (twin.sum(), keys));
-        old.apply(1, &Proposal { strict: false, ..asked });
+        old.apply(1, &Proposal { edition: Edition::First, ..asked });
         assert!(old.keys().unwrap().db.len() >= 50);
     }
 }

@@ -109,7 +109,12 @@ fn the_room_of_large_entries_is_used_again() {
 
 #[test]
 fn a_view_shows_entries_of_each_size_that_take_each_other() {
-    let sizes = [None, Some(0), Some(9), Some(4_096), Some(4_097), Some(70_000)];
+    const PIECE: usize = (1 << 20) - 4_096;
+    view_shows([None, Some(0), Some(9), Some(4_096), Some(4_097), Some(70_000)]);
+    view_shows([None, Some(0), Some(PIECE - 1), Some(PIECE), Some(PIECE + 1), Some(3 * PIECE)]);
+}
+
+fn view_shows(sizes: [Option<usize>; 6]) {
     let all = |size: fn(u8) -> u8, fill: u8| -> Vec<_> {
         let entry = |key| sizes[usize::from(size(key))].map(|bytes| vec![fill + key; bytes]);
         (0..36).map(|key| (vec![key], entry(key))).collect()
@@ -149,4 +154,12 @@ fn a_scan_reads_no_large_values_and_shows_the_newest_outlines() {
         assert_eq!(windows[0].keys.iter().filter(|(_, shown)| *shown == [fill]).count(), 20);
         assert!(spent(&engine).0 < 200, "of {bytes} bytes");
     }
+}
+
+/// redb takes no value of 3 GiB, and would give this one a leaf of 16 MiB.
+#[test]
+fn a_long_entry_lies_in_pieces() {
+    let mut engine = filled(1, 9 << 20);
+    let blocks = load(&mut engine, 0..1, 9 << 20);
+    assert!(blocks * 4_096 < 12 << 20, "{blocks}");
 }

@@ -1,0 +1,31 @@
+//! Freeing a tree in steps.
+
+use super::{Node, Tree};
+use alloc::rc::Rc;
+
+/// Nodes that no tree needs any more, taken apart a few at a time: what a million elements were in is not freed at
+/// once.
+#[derive(Clone, Debug)]
+pub(crate) struct Scrap<const W: usize>(Vec<Rc<Node<W>>>);
+
+impl<const W: usize> Default for Scrap<W> {
+    fn default() -> Scrap<W> {
+        Scrap(Vec::new())
+    }
+}
+
+impl<const W: usize> Scrap<W> {
+    pub(crate) fn add(&mut self, tree: Tree<W>) {
+        self.0.push(tree.root.node);
+    }
+
+    /// Frees a node; false if there is none.
+    pub(crate) fn free(&mut self) -> bool {
+        let Some(node) = self.0.pop() else { return false };
+        // What a snapshot still shares, it frees.
+        if let Ok(Node::Inner(children)) = Rc::try_unwrap(node) {
+            self.0.extend(children.into_iter().map(|child| child.node));
+        }
+        true
+    }
+}

@@ -1,0 +1,13 @@
+use super::*;
+
+#[test]
+fn elements_that_grow_where_they_stand_split_their_leaf() {
+    let mut tree = Tree::<1>::new(Order::Position);
+    (0..64).for_each(|_| tree.push(&[b"x"]));
+    (0..64u8).for_each(|at| tree.replace(at.into(), &[&[at; 10_000]]));
+    tree.check();
+    for at in 0..64u8 {
+        assert_eq!(tree.get(at.into()), [[at; 10_000]]);
+        assert!(tree.root.leaf(at.into()).0.len() <= 8, "the leaf of {at}");
+    }
+}

@@ -1,0 +1,27 @@
+//! Which rules an entry of a log is applied by.
+
+/// A command must do at every replay what it did at first. So what it does changes only with a new edition, which a
+/// leader names in its entries once all nodes know it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Edition {
+    /// Before feature level 17.
+    #[default]
+    First,
+    /// Level 17: what an entry adds is bounded, and its scripts pay for all they do.
+    Second,
+    /// Level 18: pending entries of streams are bounded too; a plain `string.find` pays only for what it passes; a
+    /// script that flushes a table on disk ends the wait of consumers; ranges by rank take `LIMIT n -1`.
+    Third,
+}
+
+impl Edition {
+    /// From the oldest to the newest.
+    pub const ALL: [Edition; 3] = [Edition::First, Edition::Second, Edition::Third];
+    /// What a new cluster goes by.
+    pub const NEWEST: Edition = Edition::Third;
+
+    /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
+    pub fn is_strict(self) -> bool {
+        self >= Edition::Second
+    }
+}
