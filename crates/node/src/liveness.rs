@@ -32,8 +32,11 @@ pub(crate) struct Liveness {
     /// None before the first feature level.
     pub(crate) core: Option<Box<Gossip>>,
     effects: Scratch<Gossip>,
-    /// Who is doubted or given up, and since when.
+    /// Who is doubted or given up, and since when: later by as long as this node has slept meanwhile.
     doubted: BTreeMap<NodeId, Instant>,
+    /// The last step, and the last that ended a sleep.
+    stepped: Instant,
+    woke: Instant,
 }
 
 impl Node {
@@ -147,14 +150,24 @@ impl Node {
         self.standing(node) == Some(Standing::Suspect)
     }
 
-    /// For how long a node has not answered anybody.
+    /// A step begins. Among others a node takes one in each heartbeat: after a long pause it has slept or stood still,
+    /// and could have heard nobody. Doubts do not begin anew, or one that often pauses would never give anybody up.
+    pub(crate) fn discount_sleep(&mut self, now: Now) {
+        let pause = now.mono.since(core::mem::replace(&mut self.liveness.stepped, now.mono));
+        if pause > self.lately() {
+            self.liveness.woke = now.mono;
+            self.liveness.doubted.values_mut().for_each(|since| *since = *since + pause);
+        }
+    }
+
+    /// For how long a node has not answered anybody, while this one was awake.
     pub(crate) fn silence(&mut self, now: Now, node: NodeId) -> Duration {
         let unheard = self.alive.silence(now, node, &self.config);
         match (self.standing(node), self.liveness.doubted.get(&node)) {
-            (None, _) => unheard,
             (Some(standing), _) if standing.may_live() => Duration::ZERO,
             // Whoever speaks to this node is not lost, whatever others say.
-            (Some(_), since) => since.map_or(unheard, |since| unheard.min(now.mono.since(*since))),
+            (Some(_), Some(since)) => unheard.min(now.mono.since(*since)),
+            _ => unheard.min(now.mono.since(self.liveness.woke)),
         }
     }
 

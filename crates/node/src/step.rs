@@ -34,6 +34,7 @@ impl Protocol for Node {
             self.face_damage(now, out);
         }
         self.steps += 1;
+        self.discount_sleep(now);
         self.leisure.note(now, &input);
         match input {
             Input::Message { from, message } => self.packet_from(now, (from, from), message, out),

@@ -179,6 +179,11 @@ impl Cluster {
         (0..millis).for_each(|_| self.turn());
     }
 
+    /// Time passes in which no node gets a turn.
+    pub(super) fn sleep(&mut self, millis: u64) {
+        self.now += millis;
+    }
+
     /// A command to a node; its answer is not looked at.
     pub(super) fn ask(&mut self, n: usize, line: &str) {
         self.ask_all(n, &[line]);

@@ -302,6 +302,23 @@ fn two_owners_of_five_that_are_lost_are_replaced() {
 }
 
 #[test]
+fn silence_counts_only_while_its_judge_is_awake() {
+    use crate::Detector::{Heartbeat, Phi, Swim};
+    for detector in [Swim, Phi, Heartbeat] {
+        let replace_after = Some(Duration::from_secs(20));
+        let with = move |it| Config { rebalance: false, replace_after, detector, ..it };
+        let mut cluster = cluster(&[""; 4], with);
+        cluster.crash(3);
+        let members = [(); 4].map(|()| {
+            cluster.sleep(3_600_000);
+            cluster.pass(8_000);
+            cluster.core(0).catalog().nodes().len()
+        });
+        assert!(matches!(members, [4, 4, _, 3]), "{detector:?}: {members:?}");
+    }
+}
+
+#[test]
 fn the_target_of_a_move_is_given_up_like_any_node() {
     let replace_after = Some(Duration::from_secs(20));
     let mut cluster = cluster(&[""; 4], move |it| Config { rebalance: false, replace_after, ..it });
