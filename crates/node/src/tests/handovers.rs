@@ -3,6 +3,7 @@
 use super::leaders::Cluster;
 use super::placement::{cluster, holders, load, rests};
 use super::*;
+use crate::catalog::Handover;
 use stdx::Mutant;
 
 pub(super) const STRICT: &str = "CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
@@ -213,6 +214,40 @@ fn a_node_that_fails_between_holds_up_nobody_for_long() {
         cluster.start(4);
         cluster.comes_to_rest();
         assert_eq!((cluster.found(), &*cluster.says("GET q:new")), (100, "$9 meanwhile"));
+    }
+}
+
+/// It has not promised to hold requests back, and owners may not know yet that it is gone.
+#[test]
+fn a_node_that_is_struck_out_between_does_not_pass_for_drained() {
+    for contract in [STRICT, ABD] {
+        let request_timeout = Duration::from_secs(12); // Gossip gives a node up sooner.
+        let mut cluster =
+            cluster(&[""; 7], move |it| Config { rebalance: false, request_timeout, ..it });
+        // The first to go changes who votes in the catalog, and another leader would begin anew anyway.
+        cluster.does("NODE DECOMMISSION 7");
+        cluster.pass(10_000);
+        cluster.does(&format!("KEYSPACE CREATE q {contract}"));
+        cluster.fill("q", 100);
+        cluster.does("KEYSPACE SPLIT q AT 050");
+        let leader = cluster.leaders()[&crate::CATALOG_GROUP];
+        let stage = |it: &Cluster| Some(it.core(leader).catalog().reshards().next()?.1.stage);
+        while stage(&cluster) == Some(Handover::Ahead) {
+            cluster.pass(1);
+        }
+        let idle = NodeId(6); // It neither votes nor holds anything.
+        cluster.sides = vec![[idle].into()];
+        cluster.ask(0, &format!("NODE DECOMMISSION {idle}"));
+        let mut is_struck = false;
+        for _ in 0..10_000 {
+            let Some(Handover::Between { .. }) = stage(&cluster) else { break };
+            is_struck = cluster.core(leader).catalog().register().is_gone(idle);
+            cluster.pass(1);
+        }
+        assert!(is_struck, "{contract}: not struck out between");
+        assert_eq!(stage(&cluster), Some(Handover::Ahead), "{contract}: it begins anew");
+        cluster.comes_to_rest();
+        assert_eq!((holders(&cluster, "q").len(), cluster.found()), (2, 100));
     }
 }
 

@@ -266,6 +266,21 @@ fn a_session_goes_on_elsewhere() {
 }
 
 #[test]
+fn a_session_deletes_what_it_wrote_at_an_owner_that_lags() {
+    use crate::Content::Quorum;
+    use leaderless::Message::{Fetched, Store};
+    let mut trio = Trio::with_cart("SESSION ryw");
+    trio.loses =
+        |it| matches!(it, Quorum { to: NodeId(3), message: Store { .. } | Fetched { .. }, .. });
+    assert_eq!(trio.run(0, 1, &["SET cart:1 milk"]), "+OK");
+    let token = trio.run(0, 1, &["ATOLL SESSION TOKEN"]);
+    let on = format!("ATOLL SESSION FROM {}", token.split_once(' ').expect("a token").1);
+    assert_eq!(trio.run(2, 1, &[&on]), "+OK");
+    assert_eq!(trio.counts(2).keys, 0, "it does not lag");
+    assert_eq!(trio.run(2, 1, &["DEL cart:1", "GET cart:1"]), ":1 $-1");
+}
+
+#[test]
 fn replies_say_what_they_rest_on() {
     let mut trio = Trio::with_cart("");
     let lines =
