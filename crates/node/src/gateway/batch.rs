@@ -1,7 +1,7 @@
 //! Which commands of a pipeline travel together.
 
 use super::pump::Known;
-use super::route::Route;
+use super::route::{Route, named_by_pattern};
 use crate::api::ConnId;
 use crate::message::GroupId;
 use crate::proposal::Item;
@@ -61,7 +61,8 @@ impl Node {
         (spec, args): Known,
     ) -> Pipeline {
         // A request of etcd has a revision, and so an entry, of its own.
-        let most = if self.is_singled_out(id) || spec.is_etcd() { 1 } else { BATCH_COMMANDS };
+        let alone = self.is_singled_out(id) || spec.is_etcd() || self.names_unknown(spec, &args);
+        let most = if alone { 1 } else { BATCH_COMMANDS };
         let most = 1 + self.gateway.conns[&id].unanswered().min(most - 1);
         let room = 1 + self.gateway.conns[&id].queue.len().min(FORESEEN);
         let (mut commands, mut items) = (Vec::with_capacity(room), Vec::with_capacity(room));
@@ -94,6 +95,12 @@ impl Node {
         Pipeline { commands, items, write, only }
     }
 
+    /// Whether KEYS or SCAN may be about a keyspace that this node has not heard of. It travels alone then: a group
+    /// checks the patterns of reads, but not those of a batch that writes.
+    pub(super) fn names_unknown(&self, spec: &Spec, args: &Args) -> bool {
+        named_by_pattern(spec, args).is_some_and(|name| self.catalog().get(name).is_none())
+    }
+
     /// Takes a connection's next command, with its group, if that `fits` and it may travel with those before it.
     pub(super) fn next_for(
         &mut self,
@@ -106,6 +113,7 @@ impl Node {
         let spec = data::lookup(next.name())?;
         let data = matches!(spec.run, Run::Read(_) | Run::Write(_))
             && !spec.is_etcd()
+            && !self.names_unknown(spec, next)
             && spec.level <= self.level
             && !data::may_wait(spec, next)
             && !self.gateway.pause.is_some_and(|pause| pause.holds(next, None));

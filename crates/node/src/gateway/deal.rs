@@ -118,6 +118,7 @@ impl Node {
 || !self.quorums.unlisted.is_empty() // A key may have two ways.
             || !self.is_dealt_to(group)
             || first.only.is_some_and(data::Spec::is_etcd)
+            || first.only.is_some_and(|spec| self.names_unknown(spec, &first.commands[0]))
         {
             return Some(first);
         }

@@ -109,3 +109,18 @@ fn a_transaction_that_has_lost_a_command_to_its_deadline_is_not_executed() {
     trio.cut = None;
     assert!(trio.run(3, 1, &["INCR b", "EXEC"]).contains("-EXECABORT"));
 }
+
+#[test]
+fn writes_beside_a_pattern_do_not_hide_a_keyspace_that_was_missed() {
+    let mut trio = Trio::after(&[]);
+    trio.without_the_third(&["KEYSPACE CREATE acct", "SET acct:1 x"]);
+    trio.stop_the_catalog();
+    for order in ["ATOLL WITH ORDER all", "ATOLL WITH ORDER key"] {
+        for line in ["KEYS acct:*", "SCAN 0 MATCH acct:*"] {
+            let said = trio.run(2, 1, &[order, "SET a 1", line, "SET a 2"]);
+            assert!(said.starts_with("+OK +OK -CLUSTERDOWN") && said.ends_with("+OK"), "{said}");
+        }
+    }
+    trio.loses = |_| false;
+    assert_eq!(trio.run(2, 1, &["SET a 1", "KEYS acct:*"]), "+OK *1 $6 acct:1");
+}
