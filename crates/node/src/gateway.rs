@@ -251,8 +251,8 @@ pub(crate) enum What {
     Exec {
         /// Replies of queued commands that need no group, by place.
         local: Vec<(usize, Reply)>,
-        /// What is published if it is executed, by place.
-        publishes: Vec<(usize, Args)>,
+        /// What is done here if it is executed, by place.
+        deferred: Vec<(usize, Args)>,
     },
     /// One part; its reply is the command's.
     Relay {

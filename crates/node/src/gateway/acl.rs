@@ -148,6 +148,7 @@ impl Node {
     ) -> Operation {
         if let Operation::Batch(items) = &mut asked
             && items.iter().flat_map(Item::commands).any(data::script::is_script)
+            && !matches!(items[0], Item::Caller(_))
             && self.level >= CALLERS
             && !self.quorums.holds(group)
         {

@@ -180,8 +180,13 @@ impl Node {
                 let refusal = conn.backup.as_mut().and_then(|it| it.admit(reply).err());
                 conn.reply_with_evidence(0, refusal.as_ref().unwrap_or(reply));
             }
-            What::Exec { local, publishes } => {
-                let reply = self.executed(busy.parts, local, publishes, out);
+            What::Exec { local, deferred } => {
+                let reply = match busy.parts.into_iter().flat_map(|part| part.replies).next() {
+                    Some(Reply::Array(replies)) => {
+                        self.executed(now, id, replies, (local, deferred), out)
+                    }
+                    other => other.unwrap_or(Reply::NullArray),
+                };
                 self.conn(id).reply_with_evidence(0, &reply);
             }
             What::Spread(merge, stray) => {
@@ -244,20 +249,6 @@ impl Node {
         self.wake_waiting();
     }
 
-    /// EXEC's reply, once its group has answered.
-    fn executed(
-        &mut self,
-        parts: Vec<Part>,
-        local: Vec<(usize, Reply)>,
-        publishes: Vec<(usize, Args)>,
-        out: &mut Effects<Node>,
-    ) -> Reply {
-        let replies = parts.into_iter().flat_map(|part| part.replies).next();
-        let reply = replies.unwrap_or(Reply::NullArray);
-        let done = matches!(reply, Reply::Array(_));
-        exec_reply(reply, self.publish_all(local, publishes, done, out))
-    }
-
     /// Takes what a connection waits for off it, and off all lists.
     pub(crate) fn release(&mut self, id: ConnId) -> Option<Busy> {
         let busy = self.gateway.conns.get_mut(&id)?.busy.take()?;
@@ -286,15 +277,6 @@ impl Busy {
             _ => replies > 0,
         }
     }
-}
-
-/// EXEC's reply: the group's, with those made here put back in their places.
-fn exec_reply(reply: Reply, local: Vec<(usize, Reply)>) -> Reply {
-    let Reply::Array(mut replies) = reply else { return reply };
-    for (place, reply) in local {
-        replies.insert(place.min(replies.len()), reply);
-    }
-    Reply::Array(replies)
 }
 
 fn unreachable_wait(parts: &[Part]) {

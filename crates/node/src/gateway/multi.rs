@@ -209,21 +209,34 @@ impl Node {
         if groups.len() > 1 {
             return Err(cross(self.catalog(), groups.into_iter()));
         }
-        let group = groups.first().copied();
+        self.send_exec(now, (id, groups.first().copied()), args, (multi, watches), out)
+    }
+
+    /// Has a transaction executed by its group, if it needs one.
+    fn send_exec(
+        &mut self,
+        now: Now,
+        (id, group): (ConnId, Option<GroupId>),
+        args: Args,
+        (multi, watches): (Multi, Vec<Watch>),
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
         let sent = self.as_sent((&multi, &watches), group)?;
         if let Some(group) = group {
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
-        let Shares { local, publishes, commands, write } = self.divide(now, id, multi, sent);
-        let Some(group) = group else {
-            let local = self.publish_all(local, publishes, true, out);
-            let replies = local.into_iter().map(|(_, reply)| reply).collect();
-            self.gateway.conns.get_mut(&id).expect("pumped").reply(&Reply::Array(replies));
-            return Ok(());
-        };
+        let user = self.conn(id).user.clone();
+        let Shares { local, deferred, commands, write } = self.divide(now, id, multi, sent);
         let watches = watches.into_iter().map(|watch| watch.seen).collect();
         let operation = Operation::Batch(vec![Item::Exec { watches, commands }]);
-        self.wait(now, id, What::Exec { local, publishes }, vec![args]);
+        let asked = group.map(|group| (group, self.with_caller(id, group, operation)));
+        self.conn(id).user = user; // So far AUTH has only said whose rights count behind it.
+        let Some((group, operation)) = asked else {
+            let reply = self.executed(now, id, Vec::new(), (local, deferred), out);
+            self.conn(id).reply(&reply);
+            return Ok(());
+        };
+        self.wait(now, id, What::Exec { local, deferred }, vec![args]);
         self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
         Ok(())
     }
@@ -256,34 +269,65 @@ impl Node {
                 shares.local.push((place, denied));
                 continue;
             }
-            if gateway_runs(spec) && !spec.name.ends_with("publish") {
-                let reply = match spec.name {
-                    "auth" => self.auth(now, id, &args).unwrap_or_else(|error| error),
-                    // It begins behind the transaction, which is under way.
-                    "client" => self.pause(now, &args).unwrap_or_else(|error| error),
-                    _ => self.plain(now, spec, &args),
-                };
-                self.gateway.stats.answered(spec, &args, Duration::ZERO, Some(&reply));
-                shares.local.push((place, reply));
-                continue;
-            }
-            self.gateway.stats.answered(spec, &args, Duration::ZERO, None);
-            if spec.name.ends_with("publish") {
-                shares.publishes.push((place, args));
-            } else {
+            let acts = matches!(spec.name, "auth" | "client" | "config" | "publish" | "spublish");
+            let reply = if !gateway_runs(spec) {
+                self.gateway.stats.answered(spec, &args, Duration::ZERO, None);
                 shares.write |= matches!(spec.run, Run::Write(_));
                 shares.commands.push(sent);
-            }
+                continue;
+            } else if spec.name == "auth"
+                && let Err(refusal) = self.auth(now, id, &args)
+            {
+                refusal
+            } else if acts || !shares.deferred.is_empty() {
+                shares.deferred.push((place, args));
+                continue;
+            } else {
+                self.plain(now, spec, &args)
+            };
+            self.gateway.stats.answered(spec, &args, Duration::ZERO, Some(&reply));
+            shares.local.push((place, reply));
         }
         shares
     }
+
+    /// A transaction was executed: does what has waited for that, and puts the replies made here among the group's.
+    pub(super) fn executed(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        mut replies: Vec<Reply>,
+        (mut local, deferred): (Placed<Reply>, Placed<Args>),
+        out: &mut Effects<Node>,
+    ) -> Reply {
+        for (place, args) in deferred {
+            let spec = data::lookup(args.name()).expect("queued under its name");
+            let reply = match spec.name {
+                "auth" => self.auth(now, id, &args).unwrap_or_else(|error| error),
+                "client" => self.pause(now, &args).unwrap_or_else(|error| error),
+                "publish" | "spublish" => self.publish(spec, &args, out),
+                _ => self.plain(now, spec, &args),
+            };
+            self.gateway.stats.answered(spec, &args, Duration::ZERO, Some(&reply));
+            local.push((place, reply));
+        }
+        local.sort_by_key(|(place, _)| *place);
+        for (place, reply) in local {
+            replies.insert(place.min(replies.len()), reply);
+        }
+        Reply::Array(replies)
+    }
 }
 
-/// Who answers the commands of a transaction; those of the first two with their places.
+/// Each with its place in a transaction.
+type Placed<T> = Vec<(usize, T)>;
+
+/// Who answers the commands of a transaction.
 #[derive(Default)]
 struct Shares {
-    local: Vec<(usize, Reply)>,
-    publishes: Vec<(usize, Args)>,
+    local: Placed<Reply>,
+    /// What has an effect here waits for the group to execute its share; so does what is behind it, and may show it.
+    deferred: Placed<Args>,
     commands: Vec<Args>,
     write: bool,
 }

@@ -215,22 +215,6 @@ impl Node {
         self.hear_published(sharded, channel, message)
     }
 
-    /// Publishes what a transaction had queued, if it was `done`; its local replies, by place, with those of PUBLISH.
-    pub(super) fn publish_all(
-        &mut self,
-        mut local: Vec<(usize, Reply)>,
-        publishes: Vec<(usize, Args)>,
-        done: bool,
-        out: &mut Effects<Node>,
-    ) -> Vec<(usize, Reply)> {
-        for (place, args) in publishes.into_iter().filter(|_| done) {
-            let spec = data::lookup(args.name()).expect("queued under its name");
-            local.push((place, self.publish(spec, &args, out)));
-        }
-        local.sort_by_key(|(place, _)| *place);
-        local
-    }
-
     /// A message was published here or elsewhere: how many hear it at this node.
     pub(crate) fn hear_published(
         &mut self,

@@ -301,3 +301,24 @@ fn a_password_that_is_configured_later_keeps_strangers_out() {
     assert!(trio.run(0, 1, &["AUTH default guess"]).starts_with("-WRONGPASS"));
     assert_eq!(trio.run(0, 1, &["AUTH secret"]), "+OK");
 }
+
+#[test]
+fn a_transaction_changes_its_node_and_its_user_only_if_it_is_executed() {
+    let mut trio = Trio::after(&["ACL SETUSER u on >x ~a +@all"]);
+    let (set, get) = ("CONFIG SET slowlog-max-len 7", "CONFIG GET slowlog-max-len");
+    let script = "EVAL return(redis.call('get','b')) 0";
+    let pause = "CLIENT PAUSE 9000 WRITE";
+    let lines = ["MULTI", "AUTH u x", set, get, "GET b", script, pause, "EXEC"];
+    let changed = |trio: &mut Trio| {
+        let said = trio.run(1, 1, &["ACL WHOAMI", get]);
+        let is_paused = trio.nodes[1].0.core().gateway.pause.is_some();
+        [said.starts_with("$1 u"), said.ends_with("$1 7"), is_paused]
+    };
+    trio.run(1, 1, &["WATCH a", "SET a 1"]);
+    assert!(trio.run(1, 1, &lines).ends_with("*-1"));
+    assert_eq!(changed(&mut trio), [false; 3]);
+    let said = trio.run(1, 1, &lines);
+    assert!(said.contains("*6 +OK +OK *2 $15 slowlog-max-len $1 7 -NOPERM"), "{said}");
+    assert!(!said.contains("$-1"), "the script has the rights of the new user: {said}");
+    assert_eq!(changed(&mut trio), [true; 3]);
+}
