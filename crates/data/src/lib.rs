@@ -63,7 +63,7 @@ mod value;
 mod view;
 
 pub use changes::{Attempt, Changed, Lag, Left};
-pub use commands::{awaited, lost, may_wait, offers, only, patience, settled};
+pub use commands::{awaited, lost, may_wait, offers, only, patience, settled, with_patience};
 pub use db::{Db, Flushed};
 pub use entry::Entry;
 pub use events::{Classes, Event, FLUSHED};

@@ -199,6 +199,8 @@ pub(crate) struct Conn {
     pub(crate) requeued: Option<Instant>,
     /// That deadline, while the first of them is being taken.
     pub(crate) limit: Option<Instant>,
+    /// The number of its last command that may wait for an element, and when that was first sent.
+    pub(crate) blocked: Option<(u64, Instant)>,
     pub(crate) closing: bool,
     /// What the machine was told last: [`crate::Output::Stranger`].
     pub(crate) is_stranger: bool,

@@ -79,8 +79,7 @@ pub fn patience(args: &Args) -> Result<Option<u64>, Reply> {
     if is_of_streams(args) {
         return Ok(Reading::parse(args)?.block.filter(|millis| *millis > 0));
     }
-    let first = args.is(0, "blmpop") || args.is(0, "bzmpop");
-    let seconds = number::float(args.get(if first { 1 } else { args.len() - 1 }));
+    let seconds = number::float(args.get(timeout_at(args)));
     let text = "ERR timeout is not a float or out of range";
     let millis = (seconds.ok_or_else(|| Reply::err(text))? * 1000.0).ceil();
     match () {
@@ -88,6 +87,20 @@ pub fn patience(args: &Args) -> Result<Option<u64>, Reply> {
         () if millis < 0.0 => Err(Reply::err("ERR timeout is negative")),
         () => Ok((millis > 0.0).then_some(millis as u64)),
     }
+}
+
+/// Which argument of a pop is its timeout.
+fn timeout_at(args: &Args) -> usize {
+    if args.is(0, "blmpop") || args.is(0, "bzmpop") { 1 } else { args.len() - 1 }
+}
+
+/// The same command that may wait, with another [`patience`].
+pub fn with_patience(args: &Args, millis: u64) -> Args {
+    let (at, timeout) = match Reading::parse(args) {
+        Ok(reading) if is_of_streams(args) => (reading.block_at, millis.to_string()),
+        _ => (timeout_at(args), format!("{}.{:03}", millis / 1000, millis % 1000)),
+    };
+    args.iter().take(at).chain([timeout.as_bytes()]).chain(args.iter().skip(at + 1)).collect()
 }
 
 /// Whether `key` holds something that the command `args` waits for.

@@ -24,7 +24,7 @@ mod sorted;
 mod streams;
 mod strings;
 
-pub use blocking::{awaited, lost, may_wait, offers, only, patience, settled};
+pub use blocking::{awaited, lost, may_wait, offers, only, patience, settled, with_patience};
 
 use crate::number;
 use crate::spec::{Keys, Spec, lookup, wrong_arity};

@@ -5,7 +5,7 @@
 //! told that this is known: the next request to wait says so for all before it. Where a client gave up, or is gone,
 //! that is said at once, and what is pushed meanwhile goes to others.
 
-use super::{Gateway, Op, Owner, What};
+use super::{Conn, Gateway, Op, Owner, What};
 use crate::api::{ConnId, Output};
 use crate::group::Asker;
 use crate::message::GroupId;
@@ -13,7 +13,7 @@ use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
 use protocol::Effects;
-use stdx::{Duration, Now};
+use stdx::{Duration, Instant, Now};
 use wire::resp::{Args, Reply};
 
 /// A client that would wait for ever is told so after a year.
@@ -48,6 +48,13 @@ impl Waits {
             self.over.remove(&group);
         }
         some
+    }
+}
+
+impl Conn {
+    /// Since when the command that was taken last has waited, if it is taken anew.
+    fn blocked_since(&self) -> Option<Instant> {
+        self.blocked.filter(|(number, _)| *number == self.front()).map(|(_, since)| since)
     }
 }
 
@@ -88,12 +95,21 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        let patience = data::patience(&args)?.map_or(FOR_EVER, Duration::from_millis);
         let args = args.alone(); // It may wait for hours, and came with others.
+        let whole = data::patience(&args)?;
         let usual = self.config.request_timeout;
         let conn = self.conn(id);
+        let since = conn.blocked_since().unwrap_or(now.mono);
+        conn.blocked = Some((conn.front(), since));
+        let waited = now.mono.since(since).as_millis() as u64;
+        let left = whole.map(|millis| millis.saturating_sub(waited).max(1)); // 0 is for ever.
+        let patience = left.map_or(FOR_EVER, Duration::from_millis);
         conn.limit = Some(now.mono + patience.min(FOR_EVER) + conn.timeout.unwrap_or(usual));
         self.wait(now, id, What::Relay { write: true }, vec![args.clone()]);
+        let args = match left {
+            Some(left) if waited > 0 => data::with_patience(&args, left),
+            _ => args,
+        };
         let operation = Operation::Wait { args, over: self.gateway.waits.take(group) };
         self.send_parts(now, id, true, vec![(group, Vec::new(), operation)], out);
         Ok(())

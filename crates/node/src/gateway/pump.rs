@@ -59,6 +59,7 @@ impl Node {
             timeout: None,
             requeued: None,
             limit: None,
+            blocked: None,
             closing: false,
             is_stranger: false,
             ended: false,

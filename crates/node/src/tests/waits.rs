@@ -329,3 +329,24 @@ fn a_script_that_flushes_a_table_on_disk_ends_the_wait_for_a_group() {
     trio.send(0, 1, "EVAL redis.call('flushdb') 1 d:other");
     assert_eq!(trio.given(1, 1), "-UNBLOCKED the stream key no longer exists");
 }
+
+#[test]
+fn a_split_makes_no_wait_longer() {
+    let mut trio = Trio::after(&[]);
+    let lines = ["BLPOP z 8", "BZMPOP 8 1 a MIN", "XREAD COUNT 1 BLOCK 8000 STREAMS z 0"];
+    let told_after = |trio: &mut Trio, since: u64, millis: u64| {
+        while trio.now < since + millis * 1_000_000 {
+            trio.turn();
+        }
+        [0, 1, 2].map(|n| trio.given(n, 1))
+    };
+    // The second time each has its whole timeout again.
+    for change in ["KEYSPACE SPLIT default AT m", "KEYSPACE MERGE default AT m"] {
+        let since = trio.now;
+        (0..3).for_each(|n| trio.commands(n, 1, &[lines[n]]));
+        assert_eq!(told_after(&mut trio, since, 2_000), [""; 3]);
+        trio.does(&[change]);
+        assert_eq!(told_after(&mut trio, since, 7_990), [""; 3]);
+        assert_eq!(told_after(&mut trio, since, 8_200), ["*-1"; 3]);
+    }
+}

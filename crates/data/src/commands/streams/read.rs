@@ -17,6 +17,8 @@ const USUAL_COUNT: &str = "1000";
 pub(in crate::commands) struct Reading<'a> {
     /// How many milliseconds it may wait, 0 for ever.
     pub(in crate::commands) block: Option<u64>,
+    /// The argument that says so.
+    pub(in crate::commands) block_at: usize,
     count: Option<usize>,
     /// The group and the consumer who asks.
     group: Option<(&'a [u8], &'a [u8])>,
@@ -56,7 +58,7 @@ impl<'a> Reading<'a> {
             match () {
                 () if left > 0 && args.is(i, "block") => {
                     i += 1;
-                    reading.block = Some(timeout(args, i)?);
+                    (reading.block, reading.block_at) = (Some(timeout(args, i)?), i);
                 }
                 () if left > 0 && args.is(i, "count") => {
                     i += 1;
