@@ -7,7 +7,7 @@ use super::{Counts, PATIENCE, error, says_something};
 use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, Key, Model, Outcome, Verdict, linearizable};
-use sim::Fault;
+use sim::{Fault, Spread, WorldConfig};
 use stdx::{Duration, NodeId, NodeSet, Planted};
 
 /// Who asked what when, and what came back.
@@ -151,6 +151,26 @@ fn clients(
     Ok(history)
 }
 
+/// All disks crawl while clients go on, and then the power fails: what was shown or acknowledged before it was durable
+/// is gone. Single crashes seldom meet that moment, and leave it to others.
+fn brownout(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), String> {
+    /// Beyond all values that were written before.
+    const FIRST: u64 = 1 << 32;
+    let sync = Duration::from_millis(cluster.prng.range(20, 400));
+    let slow = Spread { min: sync / 2, max: sync, ..WorldConfig::default().disk.sync };
+    (1..=NODES).map(NodeId).for_each(|node| cluster.world.apply(&Fault::SlowDisk(node, slow)));
+    for round in 0..cluster.prng.range(10, 60) {
+        let (node, key) = (NodeId(cluster.prng.range(1, NODES)), cluster.prng.below(KEYS));
+        if !cluster.is_busy(node) {
+            ask(cluster, node, (vec![key], FIRST + round), history);
+        }
+        cluster.pass(Duration::from_millis(5));
+        hear(cluster, history)?;
+    }
+    cluster.world.apply(&Fault::PowerOff);
+    Ok(())
+}
+
 /// Reads or writes each of the keys in one pipeline; values count from `first`.
 fn ask(
     cluster: &mut Cluster<usize>,
@@ -240,6 +260,9 @@ pub(super) fn judged(
     // In every third, clients send pipelines.
     let depth = if seed % 3 == 2 { 16 } else { 1 };
     let mut history = clients(&mut cluster, (faults, depth), &mut operator, &mut cutter)?;
+    if faults {
+        brownout(&mut cluster, &mut history)?;
+    }
     serves(&mut cluster, &mut history)?;
     match linearizable(&Pipelined, &history, Budget::default()) {
         Verdict::Ok => Ok(Counts::from([

@@ -109,11 +109,11 @@ fn one_clock_that_leaps_expires_nothing_and_does_not_stop_time() {
 
 #[test]
 fn a_power_failure_that_leaves_one_clock_wrong_expires_nothing_and_does_not_stop_time() {
-    for (by, back) in [(DAY, 5), (DAY, 2), (-DAY, 5)] {
+    for (by, back) in [(DAY, 5), (DAY, 3), (-DAY, 5), (DAY, 2)] {
         for wrong in [1, 2].map(NodeId) {
             let mut cluster = Cluster::with_expiries();
             let all = Vec::from_iter(cluster.world.ids());
-            all.iter().for_each(|node| cluster.world.apply(&Fault::Crash(*node)));
+            cluster.world.apply(&Fault::PowerOff);
             cluster.world.apply(&Fault::ClockJump(wrong, by));
             all.iter().take(back).for_each(|node| cluster.world.apply(&Fault::Restart(*node)));
             cluster.pass(Duration::from_secs(5));

@@ -2,7 +2,7 @@
 
 use crate::recorded;
 use stdx::{Mutant, Planted};
-use swarm::{Options, Profile, Report, Verdict, Workload, run_seed};
+use swarm::{Options, Plan, Profile, Report, Verdict, Workload, on_disk, run_plan, run_seed};
 
 /// How many seeds a bug may hide in.
 const SEEDS: u64 = 500;
@@ -58,18 +58,24 @@ fn run(mutant: Mutant, seed: u64) -> Report {
         Mutant::OvertakeSync => (Some(Profile::Power), None),
         Mutant::NowBeforeBatch => (Some(Profile::Clocks), Some(Workload::Expiry)),
         Mutant::ReadAfterStepDown => (Some(Profile::Churn), Some(Workload::Append)),
-        Mutant::ReadBeforeExpiry => (None, Some(Workload::Expiry)),
+        Mutant::ReadBeforeExpiry | Mutant::LoadBeforeOverwrite => (None, Some(Workload::Expiry)),
         Mutant::TrustMessages | Mutant::TrustSeals => (Some(Profile::Damaged), None),
         Mutant::HearRestored => (Some(Profile::Restored), None),
         Mutant::RaiseEarly => (Some(Profile::Upgrades), None),
-        Mutant::LoadBeforeOverwrite => (None, Some(Workload::Registers)),
         Mutant::ForgetSessions => (None, Some(Workload::Counters)),
         _ => (None, None),
     };
     let planted = Planted::one(mutant);
     let (moves, partitions) = (moves(mutant), Some(mutant == Mutant::RetryAstray));
     let options = Options { planted, witness: false, moves, partitions, ..Options::default() };
-    run_seed(seed, Options { profile, workload, ..options })
+    let mut plan = Plan::of(seed, &Options { profile, workload, ..options });
+    if mutant == Mutant::LoadBeforeOverwrite {
+        let setup = &mut plan.setup;
+        setup.node.tables = node::TablesConfig { memory: 0, cache: 600 }; // Room for a few keys.
+        setup.node.default_contract =
+            Some(on_disk(setup.node.default_contract.take(), &setup.world));
+    }
+    run_plan(&plan, 0)
 }
 
 /// Whether a check has found something. One that gave up has not.
