@@ -124,6 +124,12 @@ pub(crate) fn stalls(setup: &Setup, prng: &mut Prng) -> Vec<(Duration, Fault)> {
                 (at + lasts, Fault::SlowDisk(node, usual)),
             ]);
         }
+        if prng.chance(1, 4) {
+            // Whatever was said before it was durable is then forgotten by all at once.
+            faults.push((at + lasts, Fault::PowerOff));
+            let back = at + lasts + sync / 2;
+            faults.extend((1..=setup.world.nodes).map(|node| (back, Fault::Restart(NodeId(node)))));
+        }
         at += lasts + sync;
     }
     faults

@@ -326,6 +326,14 @@ impl<W> Cluster<W> {
         self.befall(&fault);
     }
 
+    /// All disks are slow until healed. If the power fails now, what was shown or acknowledged before it was durable is
+    /// gone. Other crashes seldom meet that moment.
+    pub(super) fn crawl(&mut self) {
+        let sync = Duration::from_millis(self.prng.range(20, 400));
+        let slow = sim::Spread { min: sync / 2, max: sync, ..WorldConfig::default().disk.sync };
+        (1..=NODES).for_each(|node| self.world.apply(&Fault::SlowDisk(NodeId(node), slow)));
+    }
+
     /// Carries out a fault. Narrow links stay so.
     pub(super) fn befall(&mut self, fault: &Fault) {
         self.world.apply(fault);

@@ -7,7 +7,7 @@ use super::{Counts, PATIENCE, error, says_something};
 use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, Key, Model, Outcome, Verdict, linearizable};
-use sim::{Fault, Spread, WorldConfig};
+use sim::Fault;
 use stdx::{Duration, NodeId, NodeSet, Planted};
 
 /// Who asked what when, and what came back.
@@ -151,14 +151,11 @@ fn clients(
     Ok(history)
 }
 
-/// All disks crawl while clients go on, and then the power fails: what was shown or acknowledged before it was durable
-/// is gone. Single crashes seldom meet that moment, and leave it to others.
+/// Clients go on while [disks crawl](Cluster::crawl), and then the power fails.
 fn brownout(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), String> {
     /// Beyond all values that were written before.
     const FIRST: u64 = 1 << 32;
-    let sync = Duration::from_millis(cluster.prng.range(20, 400));
-    let slow = Spread { min: sync / 2, max: sync, ..WorldConfig::default().disk.sync };
-    (1..=NODES).map(NodeId).for_each(|node| cluster.world.apply(&Fault::SlowDisk(node, slow)));
+    cluster.crawl();
     for round in 0..cluster.prng.range(10, 60) {
         let (node, key) = (NodeId(cluster.prng.range(1, NODES)), cluster.prng.below(KEYS));
         if !cluster.is_busy(node) {

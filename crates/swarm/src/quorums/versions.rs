@@ -378,6 +378,12 @@ impl Clients {
             } else if faults && self.cluster.prng.chance(1, 60) {
                 self.cluster.misfortune();
             }
+            match rounds {
+                300 if faults => self.cluster.crawl(),
+                350 if faults => self.cluster.befall(&Fault::PowerOff),
+                351 if faults => self.cluster.befall(&Fault::HealAll),
+                _ => {}
+            }
             if moves && self.cluster.prng.chance(1, 100) {
                 self.operate();
             }
