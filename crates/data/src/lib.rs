@@ -126,7 +126,7 @@ pub fn execute(db: &mut Db, cx: Context, args: &Args) -> Reply {
             reply
         }
         Run::Write(run) => {
-            if let Some(refusal) = db.refusal(spec) {
+            if let Some(refusal) = db.refusal(spec, args, cx.now_ms) {
                 return refusal;
             }
             let any_due = db.any_due(cx.now_ms);

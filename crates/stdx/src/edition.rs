@@ -9,8 +9,9 @@ pub enum Edition {
     First,
     /// Level 17: what an entry adds is bounded, and its scripts pay for all they do.
     Second,
-    /// Level 18: pending entries of streams are bounded too; a plain `string.find` pays only for what it passes; a
-    /// script that flushes a table on disk ends the wait of consumers; ranges by rank take `LIMIT n -1`.
+    /// Level 18: pending entries of streams and collections on disk are bounded; a plain `string.find` pays only for
+    /// what it passes; a script that flushes a table on disk ends the wait of consumers; ranges by rank take
+    /// `LIMIT n -1`.
     Third,
 }
 

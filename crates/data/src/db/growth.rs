@@ -4,13 +4,16 @@
 use super::Db;
 use crate::spec::Spec;
 use crate::value::Value;
+use std::collections::BTreeMap;
 use stdx::Edition;
-use wire::resp::Reply;
+use wire::resp::{Args, Reply};
 
 /// So many bytes an entry adds beside the longest value, before commands that add are refused.
 const MOST: usize = 256 << 20;
 /// After so many it begins no other command of a pipeline, which thus is never refused.
 const ENOUGH: usize = 32 << 20;
+/// On disk a collection is read and written whole, which takes six times its size in memory.
+const MOST_ON_DISK: usize = 512 << 20;
 /// What a key takes beside its name and its value.
 const EACH: usize = 128;
 
@@ -67,13 +70,31 @@ impl Db {
         (left / (EACH + 2 * (group.len() + consumer.len()))).max(1)
     }
 
-    /// Refuses a command that may add, once the entry has added too much. Those that wait only move an element, and
-    /// may be another client's.
-    pub(crate) fn refusal(&self, spec: &Spec) -> Option<Reply> {
+    /// Refuses a command that may add, once the entry has added too much or its collections are too large. Those that
+    /// wait only move an element, and may be another client's.
+    pub(crate) fn refusal(&self, spec: &Spec, args: &Args, now_ms: u64) -> Option<Reply> {
         let most = self.max_value.saturating_add(MOST);
-        (self.growth.exceeds(most) && spec.has("denyoom") && !spec.has("blocking")).then(|| {
-            Reply::err(format!(
+        let adds = || spec.has("denyoom") && !spec.has("blocking");
+        if self.growth.exceeds(most) && adds() {
+            return Some(Reply::err(format!(
                 "OOM more than {most} bytes were added at once; what was written before stays"
+            )));
+        }
+        // XGROUP is also how pending entries are removed.
+        if !self.misses() || self.edition() < Edition::Third || !adds() || spec.name == "xgroup" {
+            return None;
+        }
+        let size = |key| {
+            let entry = self.get(key).filter(|it| !it.is_due(now_ms))?;
+            matches!(entry.value, Value::Collection(_)).then(|| (key, entry.value.logical_len()))
+        };
+        let named: BTreeMap<_, _> =
+            crate::keys(spec, args).map(|at| args.get(at)).filter_map(size).collect();
+        let bytes: usize = named.values().sum();
+        (bytes > MOST_ON_DISK).then(|| {
+            Reply::err(format!(
+                "OOM the collections of this command have {bytes} bytes, and with TABLE disk none \
+                 grows beyond {MOST_ON_DISK}: nothing was done; remove elements or delete them"
             ))
         })
     }

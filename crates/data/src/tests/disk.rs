@@ -272,3 +272,31 @@ fn a_scan_loads_few_of_many_keys_that_are_due() {
     assert_eq!(reply, Some(read(&near, cx, &scan).unwrap()));
     assert!(loaded < 1_000, "{loaded} keys for a page of ten");
 }
+
+#[test]
+fn large_collections_grow_no_more_on_disk_nor_in_a_replay_of_its_log() {
+    use stdx::Edition::{Second, Third};
+    let on_disk = || Db::on_disk(1 << 20, TableId { group: 1, serial: 1 }, Planted::NONE);
+    for (mut db, edition, is_bounded) in [
+        (on_disk(), Third, true),
+        (Db::as_if_on_disk(), Third, true),
+        (on_disk(), Second, false),
+        (Db::default(), Third, false),
+    ] {
+        let mut is_refused = |words: &[&str]| {
+            db.begin(edition);
+            let reply = execute(&mut db, at(1, 1), &words.iter().collect());
+            matches!(reply, wire::resp::Reply::Error(_))
+        };
+        // Copies share their memory.
+        assert!(!is_refused(&["SADD", "s", &"x".repeat(1 << 20)]));
+        let names = Vec::from_iter((0..512).map(|n| n.to_string()));
+        assert!(names.iter().all(|name| !is_refused(&["COPY", "s", name])));
+        let mut words = vec!["SINTERSTORE", "to", "none", "0"];
+        words.extend(names.iter().map(String::as_str));
+        assert_eq!(is_refused(&words), is_bounded);
+        assert!(!is_refused(&words[..words.len() - 1]));
+        words[0] = "DEL";
+        assert!(!is_refused(&words));
+    }
+}

@@ -164,7 +164,7 @@ impl Node {
         if let Outcome::Done(replies) = outcome
             && !replies.is_empty()
             && let Reply::Pairs(denials) = replies.remove(0)
-            && let Some(user) = self.gateway.conns.get(&id).map(|conn| conn.user.clone())
+            && let Some(user) = self.gateway.conns.get(&id).map(caller)
         {
             for denial in denials {
                 if let (Reply::Bulk(reason), Reply::Bulk(object)) = denial {
@@ -415,6 +415,16 @@ impl Node {
         };
         Reply::Array(log.iter().take(count).map(one).collect())
     }
+}
+
+/// Whose scripts a connection waits for. AUTH within a transaction counts for them before it does for the connection.
+fn caller(conn: &Conn) -> String {
+    if let Some(super::What::Exec { deferred, .. }) = conn.busy.as_ref().map(|busy| &busy.what)
+        && let Some((_, auth)) = deferred.iter().rfind(|(_, args)| args.is(0, "auth"))
+    {
+        return if auth.len() > 2 { text(auth.get(1)) } else { DEFAULT.into() };
+    }
+    conn.user.clone()
 }
 
 /// ACL GETUSER.

@@ -321,4 +321,5 @@ fn a_transaction_changes_its_node_and_its_user_only_if_it_is_executed() {
     assert!(said.contains("*6 +OK +OK *2 $15 slowlog-max-len $1 7 -NOPERM"), "{said}");
     assert!(!said.contains("$-1"), "the script has the rights of the new user: {said}");
     assert_eq!(changed(&mut trio), [true; 3]);
+    assert!(trio.run(1, 1, &["ACL LOG 1"]).contains("lua $6 object $1 b $8 username $1 u"));
 }
