@@ -24,8 +24,10 @@ impl Disk for Files {
         Ok(self.0.iter().map(|(name, len)| (name.clone(), *len)).collect())
     }
 
-    fn read_at(&mut self, file: &str, _: u64, _: &mut [u8]) -> Result<(), DiskError> {
-        panic!("{file} is read")
+    fn read_at(&mut self, file: &str, _: u64, into: &mut [u8]) -> Result<(), DiskError> {
+        assert_eq!(file, "anchor", "a log does without that one only");
+        into.fill(0);
+        Ok(())
     }
 
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
