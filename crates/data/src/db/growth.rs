@@ -1,5 +1,6 @@
 //! What one entry of the log may add. A few bytes of SETRANGE or COPY make megabytes, on every replica and at every
 //! replay; and whether memory is full is decided only between entries.
+//! And how large a collection on disk may become.
 
 use super::Db;
 use crate::spec::Spec;

@@ -119,3 +119,13 @@ fn a_strict_command_is_no_longer() {
     assert_eq!(sealed.len(), command(7, &old, &mut Vec::new()).len());
     assert_eq!(Proposal { seed: new.seed, ..open(7, &sealed, NONE).unwrap() }, new);
 }
+
+#[test]
+fn each_level_writes_the_edition_that_its_nodes_read() {
+    for (level, mark) in [(16, 0), (17, 0x40), (18, 0x41)] {
+        let edition = crate::level::edition(level);
+        let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };
+        assert_eq!(one.limits(), mark << 56 | 3, "logs have it so");
+        assert_eq!(wire::decode_all(&wire::encode(&one)), Ok(one));
+    }
+}
