@@ -124,7 +124,7 @@ pub(crate) struct Gateway {
     /// Which changes of keys are published, as the catalog says.
     pub(crate) notified: data::Classes,
     /// Listeners to be closed.
-    pub(crate) lagging: Vec<ConnId>,
+    pub(crate) lagging: BTreeSet<ConnId>,
     /// What took long.
     pub(crate) slow: slow::Slow,
     /// Of requests that waited.

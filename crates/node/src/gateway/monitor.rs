@@ -1,8 +1,7 @@
 //! MONITOR: every command that comes through this node, as it comes. What scripts call is not seen here: they run where
 //! their keys are.
 
-use super::pubsub::SLOW_BYTES;
-use super::{Conn, Gateway};
+use super::Conn;
 use crate::api::ConnId;
 use crate::state::Node;
 use core::fmt::Write;
@@ -54,8 +53,7 @@ impl Node {
         if sub.map_or(spec.has("admin"), |sub| sub.flags.contains("admin")) {
             return;
         }
-        let Gateway { conns, monitors, ready, lagging, .. } = &mut self.gateway;
-        let (conn, micros) = (&conns[&id], now.wall.0);
+        let (conn, micros) = (&self.gateway.conns[&id], now.wall.0);
         let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
         let mut line = format!("{seconds}.{rest:06} [{} {}]", conn.database(), conn.address);
         quote(args.name(), &mut line);
@@ -67,14 +65,11 @@ impl Node {
             );
         }
         let line = Reply::simple(line);
+        let monitors = core::mem::take(&mut self.gateway.monitors);
         // Who stops to watch hears of that from its reply.
         for id in monitors.iter().filter(|other| **other != id || spec.name != "reset") {
-            let Some(conn) = conns.get_mut(id) else { continue };
-            line.encode(conn.version, &mut conn.out);
-            ready.push_back(*id);
-            if conn.given + conn.out.len() > SLOW_BYTES {
-                lagging.push(*id);
-            }
+            self.gateway.notify(*id, |conn| line.encode(conn.version, &mut conn.out));
         }
+        self.gateway.monitors = monitors;
     }
 }

@@ -15,7 +15,7 @@ use stdx::{Bytes, Mutant, NodeId};
 use wire::resp::{Args, Reply, Version};
 
 /// A listener that has so many bytes to read is closed, as by Redis' usual limit.
-pub(super) const SLOW_BYTES: usize = 32 << 20;
+const SLOW_BYTES: usize = 32 << 20;
 
 /// What one listens to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,19 +116,28 @@ fn is_container(spec: &Spec) -> bool {
 }
 
 impl Gateway {
+    /// Tells a connection what it has not asked for. One step may have any amount to tell, so who is found too slow
+    /// hears no more from that moment. That leaves no gap: the only way out of `lagging` is to be closed.
+    pub(super) fn notify(&mut self, id: ConnId, say: impl FnOnce(&mut Conn)) {
+        let Some(conn) = self.conns.get_mut(&id) else { return };
+        if self.lagging.contains(&id) {
+            return;
+        }
+        say(conn);
+        self.ready.push_back(id);
+        if conn.given + conn.out.len() > SLOW_BYTES {
+            self.lagging.insert(id);
+        }
+    }
+
     /// Tells the listeners at this node, and answers how many there are.
     fn deliver(&mut self, kind: Kind, channel: &Bytes, message: &Bytes) -> usize {
-        let Gateway { conns, listeners, ready, lagging, .. } = self;
+        let listeners = core::mem::take(&mut self.listeners);
         let mut count = 0;
         let mut tell = |to: &BTreeSet<ConnId>, items: &[Reply]| {
+            count += to.len();
             for id in to {
-                let Some(conn) = conns.get_mut(id) else { continue };
-                conn.push(items);
-                count += 1;
-                ready.push_back(*id);
-                if conn.given + conn.out.len() > SLOW_BYTES {
-                    lagging.push(*id);
-                }
+                self.notify(*id, |conn| conn.push(items));
             }
         };
         let bulk = |bytes: &Bytes| Reply::Bulk(bytes.clone());
@@ -140,6 +149,7 @@ impl Gateway {
         for (pattern, to) in patterns.filter(|(pattern, _)| data::glob(pattern, channel)) {
             tell(to, &[Reply::bulk("pmessage"), bulk(pattern), bulk(channel), bulk(message)]);
         }
+        self.listeners = listeners;
         count
     }
 

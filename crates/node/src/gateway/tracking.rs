@@ -16,7 +16,6 @@
 //! was.
 
 use super::Gateway;
-use super::pubsub::SLOW_BYTES;
 use crate::api::ConnId;
 use crate::group::Asker;
 use crate::message::GroupId;
@@ -127,20 +126,18 @@ impl Gateway {
         let tracking = self.conns.get(&id).and_then(|conn| conn.tracking.as_ref());
         let Some(redirect) = tracking.map(|tracking| tracking.redirect) else { return };
         let to = redirect.unwrap_or(id);
-        let Some(conn) = self.conns.get_mut(&to) else { return self.lose_redirect(id, to) };
+        let Some(conn) = self.conns.get(&to) else { return self.lose_redirect(id, to) };
         let what = match keys {
             [] => Reply::Null,
             _ => Reply::Array(keys.iter().cloned().map(Reply::Bulk).collect()),
         };
         if redirect.is_some() && conn.is_confined() {
-            conn.push(&[Reply::bulk("message"), Reply::bulk(CHANNEL), what]);
+            self.notify(to, |conn| {
+                conn.push(&[Reply::bulk("message"), Reply::bulk(CHANNEL), what])
+            });
         } else if conn.version == Version::Resp3 {
-            conn.push(&[Reply::bulk("invalidate"), what]);
+            self.notify(to, |conn| conn.push(&[Reply::bulk("invalidate"), what]));
         }
-        if conn.given + conn.out.len() > SLOW_BYTES {
-            self.lagging.push(to);
-        }
-        self.ready.push_back(to);
     }
 
     /// Who was to hear in a client's place is gone.
@@ -148,8 +145,8 @@ impl Gateway {
         let Some(conn) = self.conns.get_mut(&id) else { return };
         conn.tracking.iter_mut().for_each(|tracking| tracking.broken = true);
         if conn.version == Version::Resp3 {
-            conn.push(&[Reply::bulk("tracking-redir-broken"), Reply::int(gone.cast_signed())]);
-            self.ready.push_back(id);
+            let items = [Reply::bulk("tracking-redir-broken"), Reply::int(gone.cast_signed())];
+            self.notify(id, |conn| conn.push(&items));
         }
     }
 

@@ -91,3 +91,17 @@ fn a_listener_that_does_not_read_is_closed_and_others_are_not() {
     assert_eq!(closed.collect::<Vec<_>>(), [(0, true)]);
     assert_eq!(trio.run(0, 2, &["PUBSUB NUMSUB a"]), "*2 $1 a :0");
 }
+
+#[test]
+fn a_message_is_not_copied_for_the_patterns_of_a_listener_that_is_too_slow() {
+    let mut trio = trio();
+    let patterns: Vec<String> = (0..64).map(|n| format!("[a{n}]")).collect();
+    trio.run(0, 1, &[&format!("PSUBSCRIBE {}", patterns.join(" "))]);
+    assert_eq!(trio.run(0, 2, &[&format!("PUBLISH a {}", "x".repeat(1 << 20))]), ":64");
+    let closed = trio.events.iter().filter_map(|(_, event)| match event {
+        crate::Event::SlowListener { bytes, .. } => Some(bytes >> 20),
+        _ => None,
+    });
+    assert_eq!(closed.collect::<Vec<_>>(), [32]);
+    assert_eq!(trio.run(0, 2, &["PUBSUB NUMPAT"]), ":0");
+}
