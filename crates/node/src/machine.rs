@@ -3,7 +3,7 @@
 //! Invariants: two replicas that applied the same index are equal, and so are their snapshots byte for byte;
 //! `time` never goes back and is the highest stamp applied; nothing here reads another clock.
 
-pub(crate) use replies::BATCH_REPLIES;
+pub(crate) use replies::{BATCH_REPLIES, LONGEST_REPLY};
 
 use crate::catalog::{Beside, Catalog, Change, Changed};
 use crate::group::Asker;

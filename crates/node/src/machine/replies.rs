@@ -7,7 +7,7 @@ use wire::resp::Reply;
 /// A batch ends once its replies have more bytes than this.
 pub(crate) const BATCH_REPLIES: usize = 4 << 20;
 /// One reply may have this many bytes more than the longest value: it fits a frame between nodes.
-const LONGEST_REPLY: usize = 32 << 20;
+pub(crate) const LONGEST_REPLY: usize = 32 << 20;
 
 /// The replies of one batch. It ends early, on every replica at the same command, once they are long: the
 /// gateway sends the rest again, so that no answer outgrows a frame between nodes or a client's buffer.

@@ -9,6 +9,7 @@
 //! | `beaten` | ATOLL BEATEN: where the latest wins, what has lost |
 //! | `contract` | what of such a contract is served |
 //! | `run`, `waves` | a batch of commands: what its keys need of the core, in which order, and its replies |
+//! | `answer` | what the core has said of one key |
 //! | `plan` | a command: what it reads or writes, or why it is refused |
 //! | `owners` | their keys go to other nodes |
 //! | `epochs` | so do registers, from one epoch to the next |
@@ -36,6 +37,7 @@
 //! Invariants: a replica exists only by a record; a command is answered once, when the core has answered for each of
 //! its keys.
 
+mod answer;
 mod backlog;
 mod beaten;
 mod contract;

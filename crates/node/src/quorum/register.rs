@@ -3,9 +3,9 @@
 //! All else is refused with its reason. What reads and then writes takes consensus. An expiry would be judged by each
 //! node's own clock, and what is gone at one node would be back at the next.
 
+use super::answer::{Answer, Basis};
 use super::offer::{self, Offer};
 use super::plan::{Options, Plan, Task};
-use super::run::{Answer, Basis};
 use abd::{Failure, Output, Request};
 use clock::Dot;
 use leaderless::{Known, Version};

@@ -3,25 +3,24 @@
 //! Unlike an entry of a log, a batch takes the longer the more commands it has. So it runs in stretches (`waves`),
 //! short ones while many keys are under way, and ends early rather than late: the gateway sends the rest anew.
 
+use super::answer::{Answer, Basis};
 use super::offer::{sorry, too_few, wrong_clock};
-use super::plan::{Plan, Task, context, is_lww};
+use super::plan::{Plan, Task, is_lww};
 use super::served::{Core, Said, Word};
 use super::waves::{Stretch, Wave};
 use super::{Quorums, register, walk};
 use crate::contract::{Contract, Replication};
-use crate::evidence::Rest;
 use crate::gateway::{Owner, What, partly_done};
-use crate::machine::BATCH_REPLIES;
+use crate::machine::{BATCH_REPLIES, LONGEST_REPLY};
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
 use crate::tables::out_of_memory;
-use abd::Tag;
 use alloc::collections::VecDeque;
-use clock::{Dot, Dots};
-use leaderless::{Failure, Known, Output};
+use clock::Dots;
+use leaderless::{Failure, Output};
 use protocol::{Effects, Input};
-use stdx::{Bytes, Duration, Instant, NodeSet, Now};
+use stdx::{Instant, Now};
 use wire::resp::Reply;
 
 /// About so many keys are under way at a node. More would only wait for each other, until replicas pass for silent.
@@ -59,6 +58,8 @@ pub(super) struct Running {
     /// How many keys were read, and the bytes of those replies.
     read: usize,
     read_bytes: usize,
+    /// So many bytes one reply may have.
+    longest: usize,
 }
 
 impl Part {
@@ -78,7 +79,8 @@ impl Running {
         for (command, (place, plan)) in wave.into_iter().enumerate() {
             let missing = plan.keys.len();
             self.unasked.extend((0..missing).map(|key| Part { number, command, key }));
-            self.commands.push(Command { place, plan, answers: vec![None; missing], missing });
+            let answers = vec![None; missing];
+            self.commands.push(Command { place, plan, answers, missing, bytes: 0 });
         }
     }
 
@@ -99,8 +101,20 @@ impl Running {
         {
             *known = leaderless::outline(known);
         }
-        command.answers[part.key] = Some(answer);
         command.missing -= 1;
+        if command.exceeds(self.longest) {
+            return command.missing == 0;
+        }
+        command.bytes += answer.bytes();
+        // A key that is read again counts once.
+        command.bytes -= command.answers[part.key].replace(answer).map_or(0, |it| it.bytes());
+        if command.exceeds(self.longest) {
+            command.answers.fill(None);
+            let before = self.unasked.len();
+            self.unasked.retain(|it| it.command != part.command);
+            command.missing -= before - self.unasked.len();
+            self.read_bytes += command.bytes; // Its reply is short, and yet the batch has read enough.
+        }
         command.missing == 0
     }
 }
@@ -113,51 +127,16 @@ struct Command {
     /// By key, what the core has answered; and for how many it has not.
     answers: Vec<Option<Answer>>,
     missing: usize,
-}
-
-#[derive(Clone, Debug)]
-pub(super) enum Answer {
-    Known(Known, Basis),
-    Written {
-        replaced: usize,
-        basis: Basis,
-    },
-    /// Where the next keys begin, and these.
-    Listed(Option<u64>, Vec<Bytes>, Dots),
-    Failed(Failure),
-}
-
-/// What an answer rests on: a version, and who has it.
-#[derive(Clone, Debug)]
-pub(super) enum Basis {
-    /// All that stands, and nothing is missing that was acknowledged earlier than so long ago.
-    Standing(NodeSet, Option<Duration>),
-    /// A write.
-    Dot(Dot, NodeSet),
-    /// What a register holds.
-    Tag(Tag, NodeSet),
-}
-
-impl Answer {
-    fn rests_on(&self) -> Option<Rest> {
-        let now = Some(Duration::ZERO);
-        let (version, holders, age) = match self {
-            Answer::Known(known, Basis::Standing(holders, age)) => (context(known), holders, *age),
-            Answer::Known(_, basis) | Answer::Written { basis, .. } => match basis {
-                Basis::Standing(holders, age) => (String::new(), holders, *age),
-                Basis::Dot(dot, holders) => (format!("{dot:?}"), holders, now),
-                Basis::Tag(tag, holders) => {
-                    let Tag { count, writer, life, sequence } = tag;
-                    (format!("{count}.{writer}.{life}.{sequence}"), holders, now)
-                }
-            },
-            Answer::Listed(..) | Answer::Failed(_) => return None,
-        };
-        Some(Rest { version, holders: Some(holders.clone()), age })
-    }
+    /// Of the values in these answers. Once they are too many, none is kept.
+    bytes: usize,
 }
 
 impl Command {
+    /// Whether it has read too much. One key never has: its siblings must be seen to be replaced.
+    fn exceeds(&self, longest: usize) -> bool {
+        self.bytes > longest && self.answers.len() > 1
+    }
+
     /// Keys that were read at the same time as others, and miss what comes `before` these.
     fn missed(&self, before: &Dots) -> impl Iterator<Item = usize> {
         (0..self.answers.len()).filter(|key| match &self.answers[*key] {
@@ -231,9 +210,9 @@ impl Node {
             _ => refuse("this is"),
         };
         self.mark(now, number, None);
-        self.quorums
-            .running
-            .insert(number, Running { group, replies, begun: now.mono, ..Running::default() });
+        let longest = self.config.max_value + LONGEST_REPLY;
+        let running = Running { group, replies, begun: now.mono, longest, ..Running::default() };
+        self.quorums.running.insert(number, running);
         self.go_on_running(now, number, out);
         self.settle_quorums(now, out);
     }
@@ -417,8 +396,10 @@ impl Node {
     fn quorum_answered(&mut self, now: Now, part: Part) {
         let running = self.quorums.running.get_mut(&part.number).expect("it runs");
         let keyspace = &self.quorums.members[&running.group].info.keyspace;
-        let Command { place, plan, answers, .. } = &mut running.commands[part.command];
-        let failed = failed(&keyspace.name, plan, answers);
+        let command = &mut running.commands[part.command];
+        let too_long = command.exceeds(running.longest).then(|| too_long(running.longest));
+        let Command { place, plan, answers, .. } = command;
+        let failed = too_long.or_else(|| failed(&keyspace.name, plan, answers));
         if failed.is_none() {
             let rests = || answers.iter().flatten().filter_map(Answer::rests_on).collect();
             self.gateway.note_evidence(part.number, *place, &keyspace.contract, rests);
@@ -450,6 +431,10 @@ impl Node {
         }
         running.replies[*place] = Some(reply);
     }
+}
+
+fn too_long(longest: usize) -> Reply {
+    Reply::err(format!("ERR the values of these keys have more than {longest} bytes together"))
 }
 
 /// What is said if a key of a command could not be read or written. Of several that are written some may be done.

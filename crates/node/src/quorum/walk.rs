@@ -2,8 +2,8 @@
 //! their hashes. No owner knows all of them at one moment; but each step is what a read of every key in it would
 //! find, so a key that is there throughout is met.
 
+use super::answer::Answer;
 use super::plan::{Plan, Task, at};
-use super::run::Answer;
 use clock::Dots;
 use data::{Db, Spec};
 use stdx::{Bytes, Now};

@@ -228,3 +228,17 @@ fn a_context_is_for_one_key_and_a_refused_write_takes_no_dot() {
     }
     assert_eq!(trio.run(0, 1, &["SET a:2 x", "ATOLL CONTEXT a:2"]), "+OK *2 $4 1.65 $1 x");
 }
+
+#[test]
+fn a_read_of_many_keys_ends_once_their_values_are_too_long() {
+    let mut trio = declared(config, &[format!("a {QUORUM} R=1 W=3")]);
+    assert_eq!(trio.run(0, 1, &[&format!("SET a:1 {}", "v".repeat(1 << 20))]), "+OK");
+    // More than are asked for at once.
+    let keys = " a:1".repeat(40) + &" a:2".repeat(5_000);
+    trio.commands(0, 1, &[&format!("MGET{keys}"), &format!("EXISTS{keys}")]);
+    trio.replies.clear();
+    trio.turns(1_000);
+    let said = trio.given(0, 1);
+    assert!(said.starts_with("-ERR the values") && said.ends_with(" :40"), "{said:.80}");
+    assert!(trio.run(0, 1, &[&format!("MGET{}", " a:1".repeat(32))]).starts_with("*32 "));
+}
