@@ -9,13 +9,14 @@ use data::etcd::message::{
     CompactionRequest, CompactionResponse, RangeRequest, Request, Response, ResponseOp,
 };
 use data::etcd::{Error, KEYSPACE, MAX_REQUEST, UNDECLARED};
-use hyper::body::Incoming;
+use hyper::body::{Body, Incoming};
 use hyper::server::conn::http2;
 use hyper_util::rt::TokioIo;
 use prost::Message;
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use stdx::Duration;
 use tokio::net::TcpStream;
@@ -113,15 +114,9 @@ where
 {
     // Whole, before it is decoded: that takes many times its bytes, which would be held while the client dawdles.
     let (head, body) = call.into_parts();
-    let body = axum::body::to_bytes(axum::body::Body::new(body), MAX_MESSAGE);
-    let call = match tokio::time::timeout(UPLOAD, body).await {
+    let call = match tokio::time::timeout(UPLOAD, whole(body)).await {
         Ok(Ok(body)) => hyper::Request::from_parts(head, axum::body::Body::from(body)),
-        Ok(Err(why)) => {
-            return Status::resource_exhausted(format!(
-                "expected at most {MAX_MESSAGE} bytes: {why}"
-            ))
-            .into_http();
-        }
+        Ok(Err(status)) => return status.into_http(),
         Err(_) => return Status::unavailable("the request did not arrive in time").into_http(),
     };
     let method = &method;
@@ -130,6 +125,23 @@ where
     });
     let grpc = tonic::server::Grpc::new(tonic_prost::ProstCodec::default());
     grpc.max_decoding_message_size(MAX_MESSAGE).unary(service, call).await
+}
+
+/// Copies each frame as it comes: one that is kept, however short, pins the whole buffer that it was read into.
+async fn whole(mut body: Incoming) -> Result<Vec<u8>, Status> {
+    let mut bytes = Vec::new();
+    while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
+        let frame =
+            frame.map_err(|why| Status::unavailable(format!("the request broke off: {why}")))?;
+        let Some(data) = frame.data_ref() else { continue };
+        if bytes.len() + data.len() > MAX_MESSAGE {
+            return Err(Status::resource_exhausted(format!(
+                "expected at most {MAX_MESSAGE} bytes"
+            )));
+        }
+        bytes.extend_from_slice(data);
+    }
+    Ok(bytes)
 }
 
 /// There is no history to forget.
