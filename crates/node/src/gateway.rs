@@ -175,8 +175,8 @@ pub(crate) struct Conn {
     pub(crate) is_unconfirmed: bool,
     /// What it wants to hear of what it has read.
     pub(crate) tracking: Option<tracking::Tracking>,
-    /// The channels it listens to.
-    pub(crate) listens: BTreeSet<(pubsub::Kind, Bytes)>,
+    /// The channels it listens to, by their kind: each answer to SUBSCRIBE counts them.
+    pub(crate) listens: BTreeMap<pubsub::Kind, BTreeSet<Bytes>>,
     pub(crate) queue: VecDeque<Args>,
     /// How many commands it has sent, and how many of them MONITOR has had its chance to show.
     pub(crate) received: u64,

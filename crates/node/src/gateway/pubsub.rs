@@ -69,23 +69,26 @@ impl Conn {
 
     /// What the answers to SUBSCRIBE and its kind count: patterns and channels together.
     fn listens_to(&self, kind: Kind) -> usize {
-        let shards = self.count(Kind::Shard);
-        if kind == Kind::Shard { shards } else { self.listens.len() - shards }
+        match kind {
+            Kind::Shard => self.count(kind),
+            Kind::Channel | Kind::Pattern => self.count(Kind::Channel) + self.count(Kind::Pattern),
+        }
     }
 
     /// What it listens to, and whether as a pattern.
     pub(super) fn hears(&self) -> impl Iterator<Item = (&[u8], bool)> {
-        self.listens.iter().map(|(kind, name)| (&name[..], *kind == Kind::Pattern))
+        let all = self.listens.iter();
+        all.flat_map(|(kind, names)| names.iter().map(|name| (&name[..], *kind == Kind::Pattern)))
     }
 
     /// How many channels of a kind it listens to.
     pub(super) fn count(&self, kind: Kind) -> usize {
-        self.listens.iter().filter(|(one, _)| *one == kind).count()
+        self.listens.get(&kind).map_or(0, BTreeSet::len)
     }
 
     /// Whether it listens and could not tell messages from replies: it may do little else then.
     pub(super) fn is_confined(&self) -> bool {
-        self.version == Version::Resp2 && !self.listens.is_empty()
+        self.version == Version::Resp2 && self.listens.values().any(|names| !names.is_empty())
     }
 
     /// Refuses a command that is not for a client which listens.
@@ -157,7 +160,11 @@ impl Gateway {
     pub(super) fn unlisten(&mut self, id: ConnId) {
         self.monitors.remove(&id);
         let listens = self.conns.get_mut(&id).map(|conn| core::mem::take(&mut conn.listens));
-        listens.iter().flatten().for_each(|of| self.listeners.remove(of, id));
+        for (kind, names) in listens.unwrap_or_default() {
+            for name in names {
+                self.listeners.remove(&(kind, name), id);
+            }
+        }
     }
 }
 
@@ -170,20 +177,19 @@ impl Node {
         let ends = spec.name.contains("unsubscribe");
         let mut names: Vec<Bytes> = args.iter().skip(1).map(Bytes::from).collect();
         if names.is_empty() {
-            let mine = conn.listens.iter().filter(|(one, _)| *one == kind);
-            names = mine.map(|(_, name)| name.clone()).collect();
+            names.extend(conn.listens.get(&kind).into_iter().flatten().cloned());
         }
         if names.is_empty() {
             let count = Reply::int(conn.listens_to(kind));
             conn.push(&[Reply::bulk(spec.name), Reply::Null, count]);
         }
         for name in names {
-            let of = (kind, name.clone());
+            let (of, mine) = ((kind, name.clone()), conn.listens.entry(kind).or_default());
             if ends {
-                conn.listens.remove(&of);
+                mine.remove(&name);
                 listeners.remove(&of, id);
             } else {
-                conn.listens.insert(of.clone());
+                mine.insert(name.clone());
                 listeners.0.entry(of).or_default().insert(id);
             }
             let count = Reply::int(conn.listens_to(kind));
