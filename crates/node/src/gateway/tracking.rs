@@ -29,6 +29,8 @@ mod commands;
 
 /// Where clients of RESP2 listen for what others have redirected to them.
 const CHANNEL: &str = "__redis__:invalidate";
+/// The noted keys have so many bytes together at most: one that does not exist is counted nowhere else.
+const TRACKED_BYTES: usize = 64 << 20;
 
 /// Of which keys a client hears.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,6 +71,8 @@ type Read = (GroupId, Bytes);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tracked {
     readers: BTreeMap<Read, BTreeSet<ConnId>>,
+    /// Of these keys. Their readers share one copy.
+    bytes: usize,
     /// Who hears of all keys that begin like this.
     prefixes: BTreeMap<Bytes, BTreeSet<ConnId>>,
     /// Who has made which requests, of clients with NOLOOP, until they are applied here.
@@ -96,12 +100,30 @@ impl Tracked {
         self.prefixes.iter().any(|(prefix, to)| key.starts_with(prefix) && to.contains(&id))
     }
 
+    /// Adds a reader of a key, and answers the copy that is counted.
+    fn note(&mut self, read: Read, id: ConnId) -> Read {
+        let entry = self.readers.entry(read);
+        let read = entry.key().clone();
+        let readers = entry.or_default();
+        if readers.is_empty() {
+            self.bytes += read.1.len();
+        }
+        readers.insert(id);
+        read
+    }
+
+    fn remove(&mut self, read: &Read) -> Option<(Read, BTreeSet<ConnId>)> {
+        let removed = self.readers.remove_entry(read)?;
+        self.bytes -= read.1.len();
+        Some(removed)
+    }
+
     fn forget(&mut self, id: ConnId, keys: BTreeSet<Read>) {
         for key in keys {
             if let Some(readers) = self.readers.get_mut(&key) {
                 readers.remove(&id);
                 if readers.is_empty() {
-                    self.readers.remove(&key);
+                    self.remove(&key);
                 }
             }
         }
@@ -152,9 +174,9 @@ impl Gateway {
 
     /// A key is another now, unless to its `author`.
     fn changed(&mut self, read: &Read, author: Option<ConnId>) {
-        let Some(mut readers) = self.tracked.readers.remove(read) else { return };
+        let Some((noted, mut readers)) = self.tracked.remove(read) else { return };
         if let Some(author) = author.filter(|author| readers.remove(author)) {
-            self.tracked.readers.insert(read.clone(), BTreeSet::from([author]));
+            self.tracked.note(noted, author);
         }
         for id in readers {
             let tracking = self.conns.get_mut(&id).and_then(|conn| conn.tracking.as_mut());
@@ -229,8 +251,7 @@ impl Node {
             voter.is_some_and(|group| group.leader_node().is_some())
         };
         for read in tracking.asked.iter().filter(|(group, _)| follows(group)) {
-            tracked.readers.entry(read.clone()).or_default().insert(id);
-            tracking.keys.insert(read.clone());
+            tracking.keys.insert(tracked.note(read.clone(), id));
         }
         self.limit_tracked();
     }
@@ -243,7 +264,9 @@ impl Node {
     /// No more keys are noted than may be: the first ones are declared stale.
     pub(super) fn limit_tracked(&mut self) {
         let most = usize::try_from(self.setting("tracking-table-max-keys")).unwrap_or(0);
-        while most > 0 && self.gateway.tracked.readers.len() > most {
+        let is_full =
+            |it: &Tracked| it.bytes > TRACKED_BYTES || most > 0 && it.readers.len() > most;
+        while is_full(&self.gateway.tracked) {
             let (first, _) =
                 self.gateway.tracked.readers.first_key_value().expect("there are many");
             let first = first.clone();

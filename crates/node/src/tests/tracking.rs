@@ -284,3 +284,18 @@ fn a_writer_hears_what_those_change_whom_it_wakes() {
     trio.turns(200);
     assert!(trio.given(0, 1).contains("done"));
 }
+
+#[test]
+fn long_keys_fill_the_table_by_their_bytes() {
+    let mut trio = trio(Planted::NONE);
+    trio.run(0, 1, &["HELLO 3"]);
+    let long = "k".repeat((1 << 20) - 2);
+    // The second time all room is back.
+    for _ in 0..2 {
+        trio.run(0, 1, &["CLIENT TRACKING OFF", "CLIENT TRACKING ON"]);
+        for n in (0..64).chain(63..66) {
+            let said = trio.run(0, 1, &[&format!("GET {n:02}{long}")]);
+            assert_eq!(said.contains("invalidate"), n >= 64, "{n}");
+        }
+    }
+}
