@@ -299,3 +299,14 @@ fn long_keys_fill_the_table_by_their_bytes() {
         }
     }
 }
+
+#[test]
+fn a_client_has_only_so_many_prefixes() {
+    let mut trio = trio(Planted::NONE);
+    let mut add = |it: &str| trio.run(0, 1, &[&format!("CLIENT TRACKING ON BCAST PREFIX {it}")]);
+    let refused = "-ERR a client may have at most 1024 prefixes, of 262144 bytes together";
+    assert_eq!(add(&"p".repeat(257 << 10)), refused);
+    let many: Vec<String> = (0..1024).map(|n| format!("{n}:")).collect();
+    assert_eq!(add(&many.join(" PREFIX ")), "+OK");
+    assert_eq!(add("more"), refused);
+}

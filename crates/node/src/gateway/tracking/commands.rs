@@ -8,6 +8,10 @@ use core::fmt::Display;
 use stdx::Bytes;
 use wire::resp::{Args, Reply};
 
+/// So many prefixes has a client at most, of so many bytes together: each is compared with each.
+const PREFIXES: usize = 1024;
+const PREFIX_BYTES: usize = 256 << 10;
+
 /// What stands behind CLIENT TRACKING ON.
 #[derive(Default)]
 struct Options {
@@ -41,9 +45,16 @@ impl Tracked {
 
     /// A client hears of each key once: its prefixes must not overlap.
     fn check_prefixes(&self, id: ConnId, new: &[Bytes]) -> Result<(), Reply> {
+        let old: Vec<&Bytes> = self.prefixes_of(id).collect();
+        let bytes: usize = old.iter().copied().chain(new).map(|prefix| prefix.len()).sum();
+        if old.len() + new.len() > PREFIXES || bytes > PREFIX_BYTES {
+            return Err(Reply::err(format!(
+                "ERR a client may have at most {PREFIXES} prefixes, of {PREFIX_BYTES} bytes together"
+            )));
+        }
         for (at, one) in new.iter().enumerate() {
             let overlaps = |other: &&Bytes| other.starts_with(one) || one.starts_with(other);
-            let known = self.prefixes_of(id).find(overlaps).map(|it| ("an existing", it));
+            let known = old.iter().copied().find(overlaps).map(|it| ("an existing", it));
             let given = || new[at + 1..].iter().find(overlaps).map(|it| ("another provided", it));
             if let Some((which, other)) = known.or_else(given) {
                 let [one, other] = [one, other].map(|it| String::from_utf8_lossy(it));
