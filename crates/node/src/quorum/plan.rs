@@ -68,9 +68,17 @@ pub(crate) fn inner(args: &Args, at: usize) -> Args {
 
 const ONE_KEY: &str = "ERR CONTEXT= goes with one write of one key";
 
-/// Refuses a context for a command that is split: each part alone might have one key.
+/// Refuses a context for a command that is split: each part alone might have one key. And long options, since each
+/// part has a copy of them.
 pub(super) fn may_split(args: &Args, at: usize) -> Result<(), Reply> {
-    if Options::parse(args, at)?.saw.is_some() { Err(Reply::err(ONE_KEY)) } else { Ok(()) }
+    const MOST: usize = 128;
+    if Options::parse(args, at)?.saw.is_some() {
+        return Err(Reply::err(ONE_KEY));
+    }
+    if (2..at).map(|at| args.get(at).len()).sum::<usize>() > MOST {
+        return Err(Reply::err(format!("ERR expected at most {MOST} bytes of R=, N= and W=")));
+    }
+    Ok(())
 }
 
 impl Options {

@@ -242,3 +242,12 @@ fn a_read_of_many_keys_ends_once_their_values_are_too_long() {
     assert!(said.starts_with("-ERR the values") && said.ends_with(" :40"), "{said:.80}");
     assert!(trio.run(0, 1, &[&format!("MGET{}", " a:1".repeat(32))]).starts_with("*32 "));
 }
+
+#[test]
+fn long_options_are_not_copied_for_each_partition() {
+    let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2 PARTITIONS 4")]);
+    for options in [["R=1"; 50].join(" "), format!("R={:0200}", 1)] {
+        let said = trio.run(0, 1, &[&format!("ATOLL WITH {options} MGET a:1 a:2 a:3 a:4 a:5")]);
+        assert_eq!(said, "-ERR expected at most 128 bytes of R=, N= and W=");
+    }
+}
