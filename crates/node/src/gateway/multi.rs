@@ -161,6 +161,16 @@ impl Node {
         place != Ok(Route::One(watch.group))
     }
 
+    /// Whether no group would notice that a transaction was routed by an old catalog: none can for FLUSHALL, and
+    /// patterns are checked only where nothing is written.
+    fn may_miss_a_keyspace(&self, id: ConnId) -> bool {
+        let queued = || self.gateway.conns[&id].multi.iter().flat_map(|multi| &multi.commands);
+        let writes = queued().any(|(spec, _)| spec.is_write());
+        writes
+            && queued()
+                .any(|(spec, args)| spec.name == "flushall" || self.names_unknown(spec, args))
+    }
+
     fn exec(
         &mut self,
         now: Now,
@@ -168,12 +178,11 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        let conn = self.gateway.conns.get_mut(&id).expect("pumped");
-        let mut queued = conn.multi.iter().flat_map(|multi| &multi.commands);
-        if !core::mem::take(&mut conn.fresh) && queued.any(|(spec, _)| spec.name == "flushall") {
-            self.refresh(now, id, args, out); // As it does by itself.
+        if !core::mem::take(&mut self.conn(id).fresh) && self.may_miss_a_keyspace(id) {
+            self.refresh(now, id, args, out);
             return Ok(());
         }
+        let conn = self.conn(id);
         let multi = conn.multi.take().expect("EXEC within MULTI");
         let watches = core::mem::take(&mut conn.watches);
         if multi.broken {

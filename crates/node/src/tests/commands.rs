@@ -124,3 +124,19 @@ fn writes_beside_a_pattern_do_not_hide_a_keyspace_that_was_missed() {
     trio.loses = |_| false;
     assert_eq!(trio.run(2, 1, &["SET a 1", "KEYS acct:*"]), "+OK *1 $6 acct:1");
 }
+
+#[test]
+fn a_transaction_does_not_hide_a_keyspace_that_was_missed() {
+    let mut trio = Trio::after(&[]);
+    trio.without_the_third(&["KEYSPACE CREATE acct", "SET acct:1 x"]);
+    trio.stop_the_catalog();
+    for (beside, error) in [("GET a", "-TRYAGAIN"), ("SET a 1", "-CLUSTERDOWN")] {
+        for line in ["KEYS acct:*", "SCAN 0 MATCH acct:*"] {
+            let said = trio.run(2, 1, &["MULTI", beside, line, "EXEC"]);
+            assert!(said.contains(error), "{beside}, {line}: {said}");
+        }
+    }
+    trio.loses = |_| false;
+    let said = trio.run(2, 1, &["MULTI", "SET b:1 x", "KEYS b:*", "EXEC"]);
+    assert!(said.ends_with("*2 +OK *1 $3 b:1"), "{said}");
+}
