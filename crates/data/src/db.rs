@@ -6,21 +6,26 @@ use crate::snapshot::View;
 use crate::store::{Kept, Store};
 use crate::sum::Sum;
 use crate::value::Remains;
-use core::hash::Hasher;
+use crate::work::Work;
 use std::collections::BTreeSet;
-use stdx::{Bytes, Digest, Planted, Prng};
+use stdx::{Bytes, Planted, Prng};
 use storage::{
     Answer, Ask, CachedTable, MemoryTable, MissingTable, Scanned, TableId, Ticket, Weigh,
 };
 use wire::{Wire, WireError};
 
 mod check;
+mod digest;
 mod edit;
 mod flushed;
 mod growth;
+mod patch;
 mod rehearsal;
+mod sizes;
 
 pub use flushed::Flushed;
+pub use sizes::Burden;
+use sizes::Sizes;
 
 /// Redis' `proto-max-bulk-len`.
 const DEFAULT_MAX_VALUE: usize = 512 << 20;
@@ -58,12 +63,15 @@ pub struct Db {
     /// removed: most groups are small and idle.
     removals: Vec<u64>,
     pub(crate) sum: Sum,
+    unweighed: patch::Unweighed,
     max_value: usize,
     pub(crate) growth: growth::Growth,
+    work: Work,
+    pub(crate) sizes: Sizes,
     /// What a snapshot is being read from, beside the table's own view.
     pub(crate) view: View,
     /// What was removed and is being freed.
-    remains: Remains,
+    pub(crate) remains: Remains,
     /// The indexes as they were when all keys were removed, until somebody takes them.
     flushed: Option<Box<Flushed>>,
     /// Prefixes whose keys live elsewhere, as far as this group was told.
@@ -109,13 +117,16 @@ impl Db {
 
     fn of(table: Store, max_value: usize) -> Db {
         Db {
+            sizes: Sizes::new(table.misses()),
             table,
             expiries: BTreeSet::new(),
             ordered: BTreeSet::new(),
             removals: Vec::new(),
             sum: Sum::default(),
+            unweighed: patch::Unweighed::default(),
             max_value,
             growth: growth::Growth::default(),
+            work: Work::default(),
             view: View::default(),
             remains: Remains::default(),
             flushed: None,
@@ -296,6 +307,7 @@ impl Db {
             self.note(&key, Change::Expired);
             if let Some(old) = self.table.remove(&key) {
                 self.note_expiry(&key, &old.entry);
+                self.sizes.resize(&key, old.entry.value.logical_len(), 0);
                 self.sum.take(&key, old.weight, false);
                 self.remains.take(old.entry.value);
             }
@@ -342,6 +354,7 @@ impl Db {
         self.keep(key);
         self.note_size(key, &entry);
         self.growth.add(key, &entry.value);
+        self.sizes.resize(key, 0, entry.value.logical_len());
         let (expiry, weight) = (entry.expiry, self.sum.weigh(key, &entry));
         let old = self.table.insert(key, Kept { entry, weight });
         self.sum.add(key, weight);
@@ -349,6 +362,7 @@ impl Db {
             self.sum.take(key, old.weight, true);
             self.note_size(key, &old.entry);
             self.growth.take(key, &old.entry.value);
+            self.sizes.resize(key, old.entry.value.logical_len(), 0);
         } else if self.is_ordered(key) {
             self.ordered.insert(Bytes::from(key));
         }
@@ -377,6 +391,7 @@ impl Db {
         self.sum.take(key, weight, false);
         self.note_size(key, &old);
         self.growth.take(key, &old.value);
+        self.sizes.resize(key, old.value.logical_len(), 0);
         self.removed(key);
         if let Some(at) = old.expiry {
             let was_indexed = self.expiries.remove(&(at, Bytes::from(key)));
@@ -394,6 +409,7 @@ impl Db {
         }
         self.table.clear();
         self.sum.clear();
+        self.sizes = Sizes::new(self.misses());
         self.all_removed();
         self.flush_indexes();
         self.arriving = None;
@@ -403,43 +419,6 @@ impl Db {
     pub(crate) fn all_removed(&mut self) {
         self.removals.resize(BUCKETS, 0);
         self.removals.iter_mut().for_each(|count| *count += 1);
-    }
-
-    /// As [`Db::digest`], without looking at the entries: kept up to date by each change.
-    pub fn sum(&self) -> u64 {
-        let mut digest = Digest::default();
-        digest.write_u64(self.sum.all());
-        digest.write_u64(self.table.len() as u64);
-        if let Some((key, entry)) = self.arriving.as_deref() {
-            digest.write_u64(crate::sum::weigh(key, entry, &mut Vec::new()));
-        }
-        self.removals().iter().for_each(|count| digest.write_u64(*count));
-        digest.finish()
-    }
-
-    /// Goes on comparing the sum with what is stored, some `limit` keys a time. At the end of the table: whether it
-    /// was right; from then on it is. A table on disk is never looked through.
-    pub fn check_sum(&mut self, limit: usize) -> Option<bool> {
-        self.remains.free(); // Also where nobody writes.
-        if self.disk().is_some() {
-            return None; // Only what is in memory could be looked at; blocks on disk have checksums.
-        }
-        let mut seen = 0;
-        loop {
-            let (table, sum) = (&self.table, &mut self.sum);
-            let next = match table.scan(sum.cursor(), &mut |key, entry| {
-                seen += 1;
-                sum.met(key, entry);
-            }) {
-                Scanned::Next(next) => next,
-                Scanned::End => 0,
-                Scanned::Unknown => return None,
-            };
-            let end = self.sum.reached(next);
-            if end.is_some() || seen >= limit {
-                return end;
-            }
-        }
     }
 
     /// Plants a bug, for tests.
@@ -455,29 +434,6 @@ impl Db {
     /// The bug that a test plants, if any.
     pub fn planted(&self) -> Planted {
         self.sum.planted
-    }
-
-    /// The same on every replica that applied the same log.
-    pub fn digest(&self) -> u64 {
-        let mut digest = Digest::default();
-        let mut bytes = Vec::new();
-        match self.disk() {
-            Some(_) => digest.write_u64(self.sum.all()), // Its entries are not in memory.
-            None => self.each(|key, entry| {
-                bytes.clear();
-                encode(key, entry, &mut bytes);
-                digest.write(&bytes);
-            }),
-        }
-        if let Some((key, entry)) = self.arriving.as_deref() {
-            digest.write_u64(crate::sum::weigh(key, entry, &mut bytes));
-        }
-        digest.write_u64(self.table.len() as u64);
-        for (bucket, count) in self.removals.iter().enumerate().filter(|(_, count)| **count > 0) {
-            digest.write_u64(bucket as u64);
-            digest.write_u64(*count);
-        }
-        digest.finish()
     }
 
     /// What is stored under `key`, due or not.

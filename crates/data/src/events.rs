@@ -88,7 +88,12 @@ pub(crate) struct Heard {
     /// Of the command under way.
     changes: Vec<(Bytes, Change)>,
     events: Vec<Event>,
+    /// What they take.
+    bytes: usize,
 }
+
+/// The events of one entry take no more bytes: a script may write under one long key again and again.
+const MOST: usize = 256 << 20;
 
 impl Heard {
     #[inline(never)]
@@ -105,11 +110,18 @@ impl Heard {
     }
 
     pub(crate) fn take(&mut self) -> Vec<Event> {
+        if core::mem::take(&mut self.bytes) > MOST {
+            // Any key may have changed unheard: clients must forget what they have cached.
+            self.events.push(Event { class: '*', name: FLUSHED, key: Bytes::default() });
+        }
         core::mem::take(&mut self.events)
     }
 
     fn say(&mut self, class: char, name: &'static str, key: &[u8]) {
-        self.events.push(Event { class, name, key: Bytes::from(key) });
+        self.bytes += size_of::<Event>() + key.len();
+        if self.bytes <= MOST {
+            self.events.push(Event { class, name, key: Bytes::from(key) });
+        }
     }
 
     /// A command is done: what it changed gets its names.

@@ -7,10 +7,15 @@
 /// tried again (an earlier one cannot do better by taking more), so the time is at most the product of the
 /// lengths.
 pub fn glob(pattern: &[u8], text: &[u8]) -> bool {
+    glob_while(pattern, text, |_| true)
+}
+
+/// As [`glob`], and false once `pay` is, which hears how many bytes of the pattern each step may look at.
+pub(crate) fn glob_while(pattern: &[u8], text: &[u8], pay: impl Fn(usize) -> bool) -> bool {
     let (mut p, mut t) = (pattern, text);
     // After the last star: the pattern behind it, and the text it has not taken yet.
     let mut retry: Option<(&[u8], &[u8])> = None;
-    loop {
+    while pay(if p.starts_with(b"[") { p.len() } else { 1 }) {
         if let [b'*', rest @ ..] = p {
             p = rest;
             retry = Some((p, t));
@@ -31,6 +36,7 @@ pub fn glob(pattern: &[u8], text: &[u8]) -> bool {
             return false;
         }
     }
+    false
 }
 
 /// What is left of the pattern after its first element matched `byte`; `None` if it does not.

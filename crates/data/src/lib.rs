@@ -12,6 +12,7 @@
 //! | `needs` | what a command could look at, so that it can be loaded first; [`outline`] |
 //! | `events` | what happened to which key, for those who listen |
 //! | `view` | what a command may do: [`View`] reads, [`Writer`] writes |
+//! | `work` | how much it may do: [`Work`] |
 //! | `snapshot` | a [`Db`] in chunks, and back |
 //! | `slice` | some keys leave a state for another |
 //! | `changes` | which of them have changed since |
@@ -61,10 +62,11 @@ mod sum;
 mod tests;
 mod value;
 mod view;
+mod work;
 
 pub use changes::{Attempt, Changed, Lag, Left};
 pub use commands::{awaited, lost, may_wait, offers, only, patience, settled, with_patience};
-pub use db::{Db, Flushed};
+pub use db::{Burden, Db, Flushed};
 pub use entry::Entry;
 pub use events::{Classes, Event, FLUSHED};
 pub use glob::glob;
@@ -82,6 +84,7 @@ pub use value::{
     Collection, Hash, Head, Id, Kind, List, Pending, Progress, Set, SortedSet, Stream, Value,
 };
 pub use view::{View, Writer};
+pub use work::Work;
 
 use wire::resp::{Args, Reply};
 

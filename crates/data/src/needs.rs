@@ -1,7 +1,7 @@
 //! What a command could look at, before it is executed: its keys, and for the few that go through keys by
 //! position, so many of them that it cannot see the end of what was loaded.
 
-use crate::db::Db;
+use crate::db::{Burden, Db};
 use crate::entry::Entry;
 use crate::spec::command_keys;
 use crate::store::Store;
@@ -12,6 +12,8 @@ use wire::{Reader, Wire};
 
 /// So many keys that are due come with a load, if there is room.
 const DUE_AHEAD: usize = 128;
+/// About what a key takes that is loaded by position.
+const OUTLINE: usize = 128;
 
 impl Db {
     /// Whether keys may have to be loaded: else there is nothing to prepare.
@@ -69,6 +71,19 @@ impl Db {
     pub fn prepare_read(&mut self, needs: Needs, now_ms: u64, shortfalls: u8) -> Result<(), u64> {
         let needs = self.padded(needs, now_ms, 4_usize.saturating_pow(2 + u32::from(shortfalls)));
         self.table.want(&needs, &mut Vec::new).map_err(|Ticket(ticket)| ticket)
+    }
+
+    /// What [`Db::prepare`] would load at `now_ms` if nothing were in memory: the same on every replica.
+    pub fn burden(&self, needs: Needs, now_ms: u64) -> Burden {
+        let Needs { keys, mut stretches } = self.padded(needs, now_ms, usize::MAX);
+        let mut burden = self.sizes.burden(keys.iter().map(Vec::as_slice));
+        stretches.sort_unstable();
+        stretches.dedup();
+        for stretch in stretches {
+            let bytes = OUTLINE * stretch.count.min(self.len());
+            (burden.bytes, burden.longest) = (burden.bytes + bytes, burden.longest.max(bytes));
+        }
+        burden
     }
 
     fn padded(&self, mut needs: Needs, now_ms: u64, most_due: usize) -> Needs {

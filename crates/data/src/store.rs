@@ -76,6 +76,12 @@ impl Store {
         }
     }
 
+    /// The same with its weight, of a table in memory.
+    pub(crate) fn kept(&self, key: &[u8]) -> Option<&Kept> {
+        let Store::Memory(table) = self else { return None };
+        table.inner().get(key).ready()
+    }
+
     /// These keys will be looked up soon: a hint.
     pub(crate) fn touch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         if let Store::Memory(table) = self {

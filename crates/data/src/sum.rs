@@ -59,6 +59,11 @@ impl Sum {
     /// An entry of this weight was put under `key`.
     pub(crate) fn add(&mut self, key: &[u8], weight: u64) {
         self.note(key);
+        self.correct(key, weight);
+    }
+
+    /// The entry under `key`, whose change is known already, weighs so much more.
+    pub(crate) fn correct(&mut self, key: &[u8], weight: u64) {
         self.all = self.all.wrapping_add(weight);
         if self.is_met(key) {
             self.part = self.part.wrapping_add(weight);

@@ -13,6 +13,7 @@ mod sum;
 mod table;
 mod twin;
 mod values;
+mod work;
 pub(crate) mod workload;
 
 use crate::{Context, Db, execute};

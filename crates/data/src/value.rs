@@ -217,6 +217,12 @@ impl Remains {
         _ = (0..Remains::STEP).all(|_| self.free_one());
     }
 
+    /// A value was made at once: as much is given back, or `SUNIONSTORE` again and again would
+    /// leave more than steps free. An element lies in two leaves at most.
+    pub(crate) fn make_room(&mut self, value: &Value) {
+        _ = (0..3 * value.len()).all(|_| self.free_one());
+    }
+
     /// Frees a node; false if there is none.
     pub(crate) fn free_one(&mut self) -> bool {
         self.ones.free() || self.twos.free()

@@ -4,7 +4,7 @@ use crate::db::Db;
 use crate::entry::{Entry, wrong_type};
 use crate::events::Change;
 use crate::value::{Kind, Value};
-use crate::{Context, Unready};
+use crate::{Context, Unready, Work};
 use core::cell::Cell;
 use stdx::{Bytes, Edition, Planted};
 use storage::Scanned;
@@ -83,9 +83,15 @@ impl<'a> View<'a> {
         self.db.edition()
     }
 
+    /// See [`Db::work`].
+    pub(crate) fn work(&self) -> &'a Work {
+        self.db.work()
+    }
+
     /// How many keys there are.
     pub fn count(&self) -> usize {
         let due = self.db.due(self.cx.now_ms);
+        self.work().passed(due, b"");
         if due > self.db.due(self.cx.committed_ms) {
             self.due.set(true);
         }
@@ -122,6 +128,7 @@ impl<'a> View<'a> {
     pub fn scan(&self, from: u64, each: &mut dyn FnMut(&[u8], &Entry)) -> u64 {
         let step = self.db.table.scan(from, &mut |key, entry| {
             if self.living(entry) {
+                self.work().element(key);
                 each(key, entry);
             }
         });
@@ -159,6 +166,11 @@ impl<'a> Writer<'a> {
     /// The state as it is now.
     pub(crate) fn view(&self) -> View<'_> {
         View::new(self.db, self.cx)
+    }
+
+    /// See [`Db::work`].
+    pub(crate) fn work(&self) -> &Work {
+        self.db.work()
     }
 
     /// See [`Db::room_for_pending`].
@@ -260,6 +272,9 @@ impl<'a> Writer<'a> {
             }
             return;
         }
+        if let Value::String(bytes) = &value {
+            self.work().copy(bytes);
+        }
         let modified = self.cx.index;
         let (created, version) = match self.get(key) {
             Some(old) => (old.created, old.version + 1),
@@ -271,12 +286,48 @@ impl<'a> Writer<'a> {
         self.db.note(key, Change::Written { new: version == 1, expires: expiry.is_some() });
     }
 
+    /// As [`Writer::set`], for a value that this command has made element by element.
+    pub(crate) fn store(&mut self, key: &[u8], value: Value, expiry: Option<u64>) {
+        self.work().elements(value.len());
+        self.work().bytes(value.logical_len());
+        self.db.remains.make_room(&value);
+        self.set(key, value, expiry);
+    }
+
     /// As [`Writer::set`], for a string: its bytes are copied into the memory of the one before it, if they fit.
     pub fn put(&mut self, key: &[u8], bytes: &[u8], expiry: Option<u64>) {
         let lives = expiry.is_none_or(|at| at > self.cx.now_ms);
-        if !lives || !self.db.overwrite(key, bytes, expiry, self.cx) {
+        if lives && self.db.overwrite(key, bytes, expiry, self.cx) {
+            self.work().copy(bytes);
+        } else {
             self.set(key, Value::String(Bytes::from(bytes)), expiry);
         }
+    }
+
+    /// The bytes of the string under `key`, none if it is absent; an error if something else is there.
+    pub(crate) fn bytes(&self, key: &[u8]) -> Result<&[u8], Reply> {
+        Ok(self.get(key).map(Entry::string).transpose()?.map_or(&[], |bytes| bytes))
+    }
+
+    /// Changes bytes of the string under `key`, after zeros have brought it to `len` bytes; answers its length.
+    pub(crate) fn patch(
+        &mut self,
+        key: &[u8],
+        len: usize,
+        change: impl FnOnce(&mut [u8]),
+    ) -> Result<usize, Reply> {
+        let old = self.bytes(key)?;
+        let len = len.max(old.len());
+        if len == old.len() && self.db.patches(len) {
+            self.db.patch(key, self.cx, change);
+            return Ok(len);
+        }
+        let mut bytes = Vec::with_capacity(len);
+        bytes.extend_from_slice(old);
+        bytes.resize(len, 0);
+        change(&mut bytes);
+        self.put(key, &bytes, self.get(key).and_then(|entry| entry.expiry));
+        Ok(len)
     }
 
     /// Removes `key`; whether it was there. A due key that the command names was purged before it ran.

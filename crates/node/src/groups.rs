@@ -319,6 +319,7 @@ impl Node {
                 break;
             }
             let (outcome, heard) = group.apply_heard(&entry, &proposal, wants, planted);
+            left.spend_work(if group.raft.is_handing_over() { 0 } else { group.machine.work() });
             if group.raft.is_leading() {
                 group.heat.note(now, &proposal.body.operation, true);
             }

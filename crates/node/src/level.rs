@@ -35,6 +35,7 @@
 //! | 17 | strict entries: what one adds is bounded; scripts pay for all they do, and keep to `max-value`; |
 //! | | a node may leave while a move takes up all nodes; over quorums, late writes are fenced off |
 //! | 18 | entries of the third [`Edition`]; nodes that meet tell each other the time |
+//! | 19 | entries of the fourth |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force.
@@ -49,14 +50,15 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 18;
+pub const LEVEL: u16 = 19;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
     match level {
         ..STRICT => Edition::First,
         STRICT => Edition::Second,
-        _ => Edition::Third,
+        18 => Edition::Third,
+        _ => Edition::Fourth,
     }
 }
 

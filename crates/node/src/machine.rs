@@ -5,21 +5,24 @@
 
 pub(crate) use replies::{BATCH_REPLIES, LONGEST_REPLY};
 
-use crate::catalog::{Beside, Catalog, Change, Changed};
+use crate::catalog::{Catalog, Change, Changed};
 use crate::group::Asker;
 use crate::proposal::{Body, Operation, Outcome, Proposal};
 use crate::restore::Loading;
 use crate::session::Sessions;
 
 mod batch;
+mod digest;
 mod fences;
 mod header;
+mod portion;
 mod rehearsal;
 mod replies;
 mod slices;
 mod waiters;
 
 pub(crate) use fences::{CLOSED, Fences, LIFTED};
+pub(crate) use portion::Portion;
 use rehearsal::Stage;
 use replies::{Replies, memorable};
 pub(crate) use waiters::Waiters;
@@ -177,6 +180,11 @@ impl Machine {
         self.play(index, proposal, None)
     }
 
+    /// How much [work](data::Work) the last entry was.
+    pub(crate) fn work(&self) -> u64 {
+        self.keys().map_or(0, |keys| keys.db.work().done())
+    }
+
     /// The commands by which scripts of the last entry have published.
     pub(crate) fn take_published(&mut self) -> Vec<Args> {
         core::mem::take(&mut self.published)
@@ -184,17 +192,18 @@ impl Machine {
 
     /// Applies an entry; on a stage if it is only rehearsed.
     fn play(&mut self, index: u64, proposal: &Proposal, stage: Option<&mut Stage>) -> Outcome {
+        let portion = self.portion_of_entry(proposal);
         self.skip(index);
         self.published.clear();
         self.time = self.time.max(proposal.stamp);
         if let State::Keyspace(keys) = &mut self.state {
             keys.db.set_max_value(proposal.limit);
-            keys.db.expire_due(self.time.millis(), EXPIRE_PER_ENTRY);
+            keys.db.expire_due(self.time.millis(), portion.expired);
             keys.db.begin(proposal.edition);
             keys.waiters.time_out(self.time.millis());
         }
         let Some(session) = &proposal.body.session else {
-            return self.execute(index, proposal, stage);
+            return self.execute(index, proposal, portion, stage);
         };
         if let Some(outcome) = self.waited(session) {
             return outcome;
@@ -206,7 +215,8 @@ impl Machine {
         }
         self.heed(session, &proposal.body.operation);
         let skips = self.planted.is(Mutant::SkipCommand) && index.is_multiple_of(32);
-        let outcome = if skips { Outcome::Forgotten } else { self.execute(index, proposal, stage) };
+        let outcome =
+            if skips { Outcome::Forgotten } else { self.execute(index, proposal, portion, stage) };
         // A stale request did nothing: it comes back under another number, routed anew.
         let again = outcome == Outcome::Waits && self.planted.is(Mutant::WaitAgain);
         if !self.planted.is(Mutant::ForgetSessions) && !again {
@@ -215,7 +225,13 @@ impl Machine {
         outcome
     }
 
-    fn execute(&mut self, index: u64, proposal: &Proposal, stage: Option<&mut Stage>) -> Outcome {
+    fn execute(
+        &mut self,
+        index: u64,
+        proposal: &Proposal,
+        portion: Portion,
+        stage: Option<&mut Stage>,
+    ) -> Outcome {
         if let Some(epoch) = self.stale(&proposal.body) {
             return Outcome::Stale(epoch);
         }
@@ -238,7 +254,8 @@ impl Machine {
             }
             (State::Keyspace(keys), Operation::Batch(items) | Operation::BatchFull(items)) => {
                 let full = matches!(operation, Operation::BatchFull(_));
-                Outcome::Done(keys.batch(cx, (items, full), &mut self.published, stage))
+                let replies = keys.batch(cx, (portion.of(items), full), &mut self.published, stage);
+                Outcome::Done(portion.answer(operation, replies))
             }
             (State::Keyspace(_), Operation::Fence { name, .. })
                 if planted.is(Mutant::SkipFence) && name != CLOSED
@@ -261,6 +278,7 @@ impl Machine {
             (State::Keyspace(keys), Operation::Wait { .. }) if keys.is_partial(planted) => {
                 Outcome::Done(vec![crate::restore::partial()])
             }
+            _ if portion.is_refused() => Outcome::Done(portion.answer(operation, Vec::new())),
             (State::Keyspace(keys), Operation::Wait { args, .. }) => {
                 let asker = proposal.body.session.as_ref().map(Asker::from);
                 asker.map_or(Outcome::Forgotten, |asker| keys.pop_or_wait(cx, asker, args))
@@ -324,7 +342,9 @@ impl Machine {
             return Ok(Outcome::Stale(epoch));
         }
         let now_ms = self.time.max(wall).millis();
-        self.prepare_read(&body.operation, seed, now_ms, shortfalls).map_err(NotYet::Missing)?;
+        let portion = self
+            .prepare_read(&body.operation, seed, now_ms, shortfalls)
+            .map_err(NotYet::Missing)?;
         let attempt =
             Attempt { epoch: body.epoch, name: seed, in_parts: level >= crate::level::PARTS };
         if let State::Keyspace(keys) = &mut self.state
@@ -349,11 +369,12 @@ impl Machine {
                 Ok(Outcome::Done(vec![crate::restore::partial(); items.len()]))
             }
             Operation::Loaded => Ok(Outcome::Done(vec![keys.progress()])),
-            Operation::Batch(items) => match keys.read_batch(cx, items) {
-                Ok(replies) => Ok(Outcome::Done(replies)),
+            Operation::Batch(items) => match keys.read_batch(cx, portion.of(items)) {
+                Ok(replies) => Ok(Outcome::Done(portion.answer(&body.operation, replies))),
                 Err(Unready::Due) => Err(NotYet::Due),
                 Err(Unready::Short) => Err(NotYet::Short),
             },
+            it if portion.is_refused() => Ok(Outcome::Done(portion.answer(it, Vec::new()))),
             Operation::CountPrefix { name, cursor } => {
                 let prefix = [name.as_bytes(), b":"].concat();
                 let counted = keys.db.count_prefix(&prefix, *cursor, COUNT_STEP);
@@ -392,65 +413,6 @@ impl Machine {
                 keys.check_waiters(self.time.millis());
             }
         }
-    }
-
-    /// As [`Machine::digest`], at a cost that does not grow with the keys.
-    pub fn sum(&self) -> u64 {
-        self.digest_with(Db::sum)
-    }
-
-    /// The same on every replica at the same index.
-    pub fn digest(&self) -> u64 {
-        self.digest_with(Db::digest)
-    }
-
-    fn digest_with(&self, of: impl Fn(&Db) -> u64) -> u64 {
-        use core::hash::Hasher;
-        let mut digest = stdx::Digest::default();
-        digest.write_u64(self.applied);
-        digest.write_u64(self.time.0);
-        digest.write(&wire::encode(&self.sessions));
-        match &self.state {
-            State::Catalog(catalog) => {
-                digest.write(&wire::encode(&**catalog));
-                let beside = catalog.beside();
-                let Beside { sealed, level, pure, moves, dropping, others, nodes, users, .. } =
-                    &beside;
-                digest.write(&wire::encode(sealed));
-                digest.write_u64(u64::from(*level));
-                digest.write(&wire::encode(pure));
-                // As release 0.1 sums up what it knows, too.
-                if !moves.is_empty() {
-                    digest.write(&wire::encode(moves));
-                }
-                if !others.is_empty() || !dropping.is_empty() {
-                    digest.write(&wire::encode(&(others.clone(), dropping.clone())));
-                }
-                catalog.damaged().iter().for_each(|replica| digest.write_u64(replica.0));
-                if nodes.version() > 0 {
-                    digest.write(&wire::encode(nodes));
-                }
-                if !beside.numbers.is_empty() || !beside.reshards.is_empty() {
-                    digest.write(&wire::encode(&beside));
-                }
-                if !users.is_empty() {
-                    digest.write(&wire::encode(users));
-                }
-                catalog.imports().values().for_each(|epoch| digest.write_u64(*epoch));
-                catalog.shared().into_iter().for_each(|it| digest.write(&wire::encode(it)));
-            }
-            State::Keyspace(keys) => {
-                digest.write_u64(of(&keys.db));
-                digest.write(&wire::encode(&keys.loading));
-                if keys.moved > 0 {
-                    digest.write_u64(keys.moved);
-                }
-                if !keys.waiters.is_empty() {
-                    digest.write(&wire::encode(&keys.waiters));
-                }
-            }
-        }
-        digest.finish()
     }
 }
 

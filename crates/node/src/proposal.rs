@@ -34,6 +34,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::First => 0,
         Edition::Second => 0x40,
         Edition::Third => 0x41,
+        Edition::Fourth => 0x42,
     }
 }
 

@@ -9,7 +9,7 @@ use crate::api::Output;
 use crate::compare::Compared;
 use crate::contract::TableKind;
 use crate::group::Group;
-use crate::machine::{EXPIRE_PER_ENTRY, Machine};
+use crate::machine::{Keys, Machine, Portion};
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation, Proposal};
 use crate::staging::Staging;
@@ -76,6 +76,16 @@ impl Operation {
 }
 
 impl Item {
+    /// What its client hears if none of it is executed.
+    pub(crate) fn refusal(&self, why: &str) -> Reply {
+        match self {
+            Item::Exec { .. } => {
+                Reply::err(format!("EXECABORT Transaction discarded because of: {why}"))
+            }
+            _ => Reply::err(why.to_string()),
+        }
+    }
+
     /// Whether any of its commands may add to the state (`denyoom` in Redis' words), as a script may.
     pub(crate) fn may_add(&self) -> bool {
         let adds = |it: &data::Spec| {
@@ -85,27 +95,43 @@ impl Item {
     }
 }
 
-impl Machine {
-    /// What `operation` could look at. Each command has a seed of its own.
-    fn needs(&mut self, operation: &Operation, seed: u64) -> Needs {
+impl Keys {
+    /// What a portion of a client's request could look at. Each command has a seed of its own.
+    pub(crate) fn needs_of_client(
+        &self,
+        operation: &Operation,
+        portion: Portion,
+        mut seed: u64,
+    ) -> Needs {
         let mut needs = Needs::default();
-        let Some(keys) = self.keys_mut() else { return needs };
         let next = |seed: u64| Prng::new(seed).next_u64();
         match operation {
-            Operation::Batch(_) | Operation::BatchFull(_) => {
-                let mut seed = seed;
-                for item in operation.batch().into_iter().flat_map(|(items, _)| items) {
+            _ if portion.is_refused() => {}
+            Operation::Batch(items) | Operation::BatchFull(items) => {
+                for item in portion.of(items) {
                     let mut own = seed;
                     for args in item.commands() {
-                        keys.db.needs(args, own, &mut needs);
+                        self.db.needs(args, own, &mut needs);
                         own = next(own);
                     }
                     needs.keys.extend(item.watches().iter().map(|(key, _)| key.to_vec()));
                     seed = next(seed);
                 }
             }
-            Operation::Wait { args, .. } => keys.db.needs(args, seed, &mut needs),
+            Operation::Wait { args, .. } => self.db.needs(args, seed, &mut needs),
             Operation::Modified(names) => needs.keys.extend(names.iter().map(|key| key.to_vec())),
+            _ => {}
+        }
+        needs
+    }
+}
+
+impl Machine {
+    /// The same of any operation.
+    fn needs(&mut self, operation: &Operation, portion: Portion, seed: u64) -> Needs {
+        let Some(keys) = self.keys_mut() else { return Needs::default() };
+        let mut needs = keys.needs_of_client(operation, portion, seed);
+        match operation {
             Operation::CountPrefix { cursor, .. } => {
                 needs.stretches.push(Stretch::outlines(*cursor, crate::machine::COUNT_STEP));
             }
@@ -118,20 +144,21 @@ impl Machine {
         needs
     }
 
-    /// Makes resident what a read looks at, or answers which load to wait for.
+    /// Makes resident what a portion of a read looks at, or answers which load to wait for.
     pub(crate) fn prepare_read(
         &mut self,
         operation: &Operation,
         seed: u64,
         now_ms: u64,
         shortfalls: u8,
-    ) -> Result<(), u64> {
+    ) -> Result<Portion, u64> {
+        let portion = self.portion_of_read(operation, seed);
         if self.keys().is_none_or(|keys| !keys.db.misses()) {
-            return Ok(());
+            return Ok(portion);
         }
-        let needs = self.needs(operation, seed);
+        let needs = self.needs(operation, portion, seed);
         let db = &mut self.keys_mut().expect("just seen").db;
-        db.prepare_read(needs, now_ms, shortfalls)
+        db.prepare_read(needs, now_ms, shortfalls).map(|()| portion)
     }
 
     /// Makes resident what applying `proposal` looks at, or answers which load to wait for; that one brings
@@ -145,12 +172,13 @@ impl Machine {
             return Ok(());
         }
         let now_ms = self.time().max(proposal.stamp).millis();
-        let mut needs = self.needs(&proposal.body.operation, proposal.seed);
+        let portion = self.portion_of_entry(proposal);
+        let mut needs = self.needs(&proposal.body.operation, portion, proposal.seed);
         let mut behind = behind.take(AHEAD);
         let keys = self.keys_mut().expect("just seen");
         keys.waiters.reach(&mut needs.keys);
         let db = &mut keys.db;
-        db.needs_of_expiry(now_ms, EXPIRE_PER_ENTRY, &mut needs);
+        db.needs_of_expiry(now_ms, portion.expired, &mut needs);
         db.prepare(needs, now_ms, &mut || {
             let mut ahead = Vec::new();
             while ahead.len() < KEYS_AHEAD
@@ -185,13 +213,7 @@ impl Machine {
 
 /// As Redis at its `maxmemory`.
 pub(crate) fn out_of_memory(item: &Item) -> Reply {
-    const TEXT: &str = "OOM command not allowed when used memory > 'maxmemory'.";
-    match item {
-        Item::Exec { .. } => {
-            Reply::err(format!("EXECABORT Transaction discarded because of: {TEXT}"))
-        }
-        _ => Reply::err(TEXT),
-    }
+    item.refusal("OOM command not allowed when used memory > 'maxmemory'.")
 }
 
 fn keys_of(entry: &raft::Entry) -> Vec<Vec<u8>> {

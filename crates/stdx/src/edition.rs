@@ -13,13 +13,16 @@ pub enum Edition {
     /// what it passes; a script that flushes a table on disk ends the wait of consumers; ranges by rank take
     /// `LIMIT n -1`.
     Third,
+    /// Level 19: what an entry loads from disk is bounded, and the work that it does.
+    Fourth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 3] = [Edition::First, Edition::Second, Edition::Third];
+    pub const ALL: [Edition; 4] =
+        [Edition::First, Edition::Second, Edition::Third, Edition::Fourth];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Third;
+    pub const NEWEST: Edition = Edition::Fourth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -41,22 +41,12 @@ fn offset(text: &[u8], longest: usize) -> Result<usize, Reply> {
         .ok_or_else(|| Reply::err("ERR bit offset is not an integer or out of range"))
 }
 
-/// The string under a key, to be changed, with its expiry; it has at least `len` bytes.
-fn at_least(db: &Writer<'_>, key: &[u8], len: usize) -> Result<(Vec<u8>, Option<u64>), Reply> {
-    let entry = db.get(key);
-    let mut bytes = entry.map(Entry::string).transpose()?.map_or(Vec::new(), |old| old.to_vec());
-    bytes.resize(bytes.len().max(len), 0);
-    Ok((bytes, entry.and_then(|entry| entry.expiry)))
+/// Behind its end a string has zeros.
+fn byte_at(bytes: &[u8], at: usize) -> u8 {
+    bytes.get(at).copied().unwrap_or(0)
 }
 
 /// Bits that are as they were are not written: no WATCH breaks, and nobody is told.
-fn put_changed(db: &mut Writer<'_>, key: &[u8], bytes: &[u8], expiry: Option<u64>) {
-    let before = db.get(key).and_then(|entry| entry.string().ok());
-    if before.is_none_or(|before| **before != *bytes) {
-        db.put(key, bytes, expiry);
-    }
-}
-
 fn setbit(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let at = offset(args.get(2), db.max_value())?;
     let on = match args.get(3) {
@@ -64,11 +54,11 @@ fn setbit(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         b"1" => true,
         _ => return Err(Reply::err("ERR bit is not an integer or out of range")),
     };
-    let (mut bytes, expiry) = at_least(db, args.get(1), at / 8 + 1)?;
-    let mask = 0x80 >> (at % 8);
-    let was = bytes[at / 8] & mask != 0;
-    bytes[at / 8] = if on { bytes[at / 8] | mask } else { bytes[at / 8] & !mask };
-    put_changed(db, args.get(1), &bytes, expiry);
+    let (old, mask) = (db.bytes(args.get(1))?, 0x80 >> (at % 8));
+    let was = byte_at(old, at / 8) & mask != 0;
+    if was != on || old.len() <= at / 8 {
+        db.patch(args.get(1), at / 8 + 1, |bytes| bytes[at / 8] ^= mask * u8::from(was != on))?;
+    }
     Ok(Reply::int(i64::from(was)))
 }
 
@@ -126,6 +116,7 @@ fn bitcount(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         range(ends, if bits { bytes.len() * 8 } else { bytes.len() }, if bits { 1 } else { 8 })
     };
     let whole = range.start / 8..range.end.div_ceil(8);
+    db.work().bytes(whole.len());
     let count = whole.map(|i| masked(bytes, i, &range, false).count_ones() as usize).sum::<usize>();
     Ok(Reply::int(count))
 }
@@ -148,6 +139,7 @@ fn bitpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     );
     let skipped = if wanted { 0 } else { 0xff };
     let mut found = (range.start / 8..range.end.div_ceil(8))
+        .inspect(|_| db.work().bytes(1))
         .map(|i| (i, masked(bytes, i, &range, !wanted)))
         .filter(|(_, byte)| *byte != skipped);
     Ok(match found.next() {
@@ -178,6 +170,7 @@ fn bitop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let sources = sources.collect::<Result<Vec<_>, Reply>>()?;
     let len = sources.iter().flatten().map(|bytes| bytes.len()).max().unwrap_or(0);
     Room::of(FOLDED.max(db.max_value().saturating_mul(4))).take(sources.iter().map(|_| len))?;
+    db.work().bytes(len * sources.len());
     let byte = |source: &Option<&stdx::Bytes>, i: usize| {
         source.and_then(|bytes| bytes.get(i).copied()).unwrap_or(0)
     };

@@ -77,6 +77,6 @@ fn restore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let value = rdb::value(body, db.max_value().saturating_mul(UNFOLDED), db.max_value())
         .ok_or_else(|| Reply::err("ERR Bad data format"))?;
     let from = if options.absolute { 0 } else { db.cx().now_ms };
-    db.set(name, value, (ttl > 0).then(|| from.saturating_add(ttl)));
+    db.store(name, value, (ttl > 0).then(|| from.saturating_add(ttl)));
     Ok(Reply::ok())
 }

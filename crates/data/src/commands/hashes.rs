@@ -159,7 +159,12 @@ fn hvals(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 fn hscan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     scan::cursor(args, 2)?;
     let Some(hash) = db.collection::<Hash>(args.get(1))? else { return Ok(scan::nothing()) };
-    scan::elements(args, |from, count, each| hash.0.scan(from, count, each), |e| e.map(Reply::bulk))
+    scan::elements(
+        db.work(),
+        args,
+        |from, count, each| hash.0.scan(from, count, each),
+        |e| e.map(Reply::bulk),
+    )
 }
 
 fn hrandfield(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {

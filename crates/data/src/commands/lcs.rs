@@ -112,6 +112,7 @@ fn lcs(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let (a, b) = (string(1)?, string(2)?);
     let options = Options::parse(args)?;
     let table = Table::of(a, b)?;
+    db.work().bytes(size_of_val(&table.cells[..]));
     let len = Reply::int(table.at(a.len(), b.len()));
     if options.len {
         return Ok(len);

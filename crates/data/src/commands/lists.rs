@@ -253,7 +253,8 @@ fn lset(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
 
 fn lrem(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let (count, planted) = (integer(args, 2)?, db.planted());
-    db.edit(args.get(1), |list: &mut List| {
+    let mut passed = 0;
+    let reply = db.edit(args.get(1), |list: &mut List| {
         let most = if planted.is(Mutant::RemoveFirstMatchOnly) {
             1
         } else if count == 0 {
@@ -261,7 +262,10 @@ fn lrem(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         } else {
             count.unsigned_abs() as usize
         };
-        let is = |element: &[u8]| element == args.get(3);
+        let mut is = |element: &[u8]| {
+            passed += 1;
+            element == args.get(3)
+        };
         let mut found: Vec<usize> = if count < 0 {
             let last = list.len() - usize::from(!list.is_empty());
             let all = list.iter_back(list.len()).enumerate();
@@ -273,7 +277,9 @@ fn lrem(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         found.sort_unstable();
         list.remove_all(&found);
         Ok((Reply::int(found.len()), !found.is_empty()))
-    })
+    });
+    db.work().passed(passed, args.get(3));
+    reply
 }
 
 fn ltrim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -293,12 +299,11 @@ fn linsert(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         () if args.is(2, "after") => 1,
         () => return Err(syntax()),
     };
-    if db.collection::<List>(args.get(1))?.is_none() {
-        return Ok(Reply::int(0));
-    }
+    let Some(list) = db.collection::<List>(args.get(1))? else { return Ok(Reply::int(0)) };
+    let found = list.iter(0).position(|element| element == args.get(3));
+    db.work().passed(found.unwrap_or(list.len()), args.get(3));
+    let Some(at) = found else { return Ok(Reply::int(-1)) };
     db.edit(args.get(1), |list: &mut List| {
-        let found = list.iter(0).position(|element| element == args.get(3));
-        let Some(at) = found else { return Ok((Reply::int(-1), false)) };
         list.insert(at + after, args.get(4));
         Ok((Reply::int(list.len()), true))
     })
@@ -353,7 +358,10 @@ fn lpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let all = |count: usize| if count == 0 { usize::MAX } else { count };
     let skipped = usize::try_from(search.rank.unsigned_abs() - 1).unwrap_or(usize::MAX);
     let most = (all(search.most), all(search.count.unwrap_or(1)));
-    let pick = |(i, element): (usize, &[u8])| (element == args.get(2)).then_some(i);
+    let pick = |(i, element): (usize, &[u8])| {
+        db.work().passed(1, args.get(2));
+        (element == args.get(2)).then_some(i)
+    };
     let found: Vec<Reply> = match list {
         None => Vec::new(),
         Some(list) if search.rank > 0 => {

@@ -200,6 +200,7 @@ fn pfadd(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let key = args.get(1);
     let entry = db.get(key);
     let (mut changed, expiry) = (entry.is_none(), entry.and_then(|entry| entry.expiry));
+    db.work().bytes(REGISTERS);
     let mut registers = match entry {
         Some(entry) => Registers::read(entry.string()?)?,
         None => Registers::new(),
@@ -217,6 +218,8 @@ fn pfcount(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut all = Registers::new();
     for key in args.iter().skip(1) {
         if let Some(bytes) = db.string(key)? {
+            db.work().bytes(REGISTERS);
+            db.work().check()?;
             all.merge(&Registers::read(bytes)?);
         }
     }
@@ -227,6 +230,8 @@ fn pfmerge(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut all = Registers::new();
     for key in args.iter().skip(1) {
         if let Some(entry) = db.get(key) {
+            db.work().bytes(REGISTERS);
+            db.work().check()?;
             all.merge(&Registers::read(entry.string()?)?);
         }
     }

@@ -1,5 +1,5 @@
 //! Commands that may use one value many times. A short one could take all memory; and it would on every replica, and
-//! again whenever the log is replayed. So they are refused beforehand. Time is not bounded so, but that of BITOP.
+//! again whenever the log is replayed. So they are refused beforehand. For their time see `crate::work`.
 
 use std::collections::BTreeMap;
 use wire::resp::Reply;

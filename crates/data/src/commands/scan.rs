@@ -1,9 +1,9 @@
 //! Going through all keys: in the order of their hashes, so that a cursor means the same on every node.
 
 use super::{integer, rows, syntax};
-use crate::glob::glob;
 use crate::spec::{Group, Run};
 use crate::view::{KEYS_LIMIT, SCAN_LIMIT, View};
+use crate::work::Work;
 use wire::resp::{Args, Reply};
 
 rows! { Group::Generic;
@@ -32,12 +32,12 @@ fn keys(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let (mut found, mut cursor) = (Vec::new(), 0);
     loop {
         cursor = db.scan(cursor, &mut |key, _| {
-            if glob(pattern, key) {
+            if db.work().glob(pattern, key) {
                 found.push(Reply::bulk(key));
             }
         });
         if cursor == 0 {
-            return Ok(Reply::Array(found));
+            return db.work().check().map(|()| Reply::Array(found));
         }
     }
 }
@@ -78,8 +78,8 @@ impl Options<'_> {
         Ok(options)
     }
 
-    fn names(&self, key: &[u8]) -> bool {
-        self.pattern.is_none_or(|pattern| glob(pattern, key))
+    fn names(&self, key: &[u8], work: &Work) -> bool {
+        self.pattern.is_none_or(|pattern| work.glob(pattern, key))
     }
 }
 
@@ -95,6 +95,7 @@ pub(super) fn nothing() -> Reply {
 /// HSCAN, SSCAN and ZSCAN: `scan` goes through the collection from a cursor on, a number of elements at least, and
 /// answers the next cursor; `show` says what of an element is answered.
 pub(super) fn elements<const W: usize>(
+    work: &Work,
     args: &Args,
     scan: impl FnOnce(u64, usize, &mut dyn FnMut([&[u8]; W])) -> u64,
     show: impl Fn([&[u8]; W]) -> [Reply; W],
@@ -103,11 +104,12 @@ pub(super) fn elements<const W: usize>(
     let count = usize::try_from(options.count).unwrap_or(usize::MAX);
     let mut found = Vec::new();
     let next = scan(cursor, count, &mut |element| {
-        if options.names(element[0]) {
+        work.elements(1);
+        if options.names(element[0], work) {
             found.extend(show(element));
         }
     });
-    Ok(answer(next, found))
+    work.check().map(|()| answer(next, found))
 }
 
 /// COUNT counts the keys looked at, up to a limit if they are on disk; all keys of one hash are answered
@@ -123,12 +125,12 @@ fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
             let typed = options
                 .type_name
                 .is_none_or(|name| entry.value.type_name().as_bytes().eq_ignore_ascii_case(name));
-            if typed && options.names(key) {
+            if typed && options.names(key, db.work()) {
                 found.push(Reply::bulk(key));
             }
         });
         if cursor == 0 || seen >= options.count.min(at_most) {
-            return Ok(answer(cursor, found));
+            return db.work().check().map(|()| answer(cursor, found));
         }
     }
 }

@@ -5,6 +5,7 @@ use super::{at_least, counted, key, keys_behind, rows, scan, syntax};
 use crate::spec::{Group, Run};
 use crate::value::{Kind, Set};
 use crate::view::{View, Writer};
+use crate::work::Work;
 use stdx::Mutant;
 use wire::resp::{Args, Reply};
 
@@ -155,7 +156,7 @@ fn sscan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     scan::cursor(args, 2)?;
     let Some(set) = db.collection::<Set>(args.get(1))? else { return Ok(scan::nothing()) };
     let go = |from, count, each: &mut dyn FnMut([&[u8]; 1])| set.members.scan(from, count, each);
-    scan::elements(args, go, |element| element.map(Reply::bulk))
+    scan::elements(db.work(), args, go, |element| element.map(Reply::bulk))
 }
 
 /// What two and more sets make together.
@@ -168,31 +169,44 @@ enum Together {
 
 impl Together {
     /// The members, at most `limit` of them, in an order that follows from those of the sets.
-    fn members<'a>(self, sets: &[Option<&'a Set>], limit: usize) -> Vec<&'a [u8]> {
-        let has = |set: &Option<&Set>, member: &[u8]| set.is_some_and(|set| set.contains(member));
-        match self {
+    fn members<'a>(
+        self,
+        sets: &[Option<&'a Set>],
+        limit: usize,
+        work: &Work,
+    ) -> Result<Vec<&'a [u8]>, Reply> {
+        let has = |set: &Option<&Set>, member: &[u8]| {
+            work.element(member);
+            !work.is_spent() && set.is_some_and(|set| set.contains(member))
+        };
+        let goes_on = |member: &&[u8]| {
+            work.element(member);
+            !work.is_spent()
+        };
+        let members = match self {
             Together::Inter => {
                 // The smallest, since each of its members is looked for in the others.
                 let least =
                     sets.iter().min_by_key(|set| set.map_or(0, Set::len)).copied().flatten();
-                let all = least.into_iter().flat_map(Set::iter);
+                let all = least.into_iter().flat_map(Set::iter).take_while(goes_on);
                 all.filter(|one| sets.iter().all(|set| has(set, one))).take(limit).collect()
             }
             Together::Diff => {
-                let all = sets[0].into_iter().flat_map(Set::iter);
+                let all = sets[0].into_iter().flat_map(Set::iter).take_while(goes_on);
                 all.filter(|one| !sets[1..].iter().any(|set| has(set, one))).take(limit).collect()
             }
             Together::Union => {
                 let mut seen = Set::default();
-                let all = sets.iter().flatten().flat_map(|set| set.iter());
+                let all = sets.iter().flatten().flat_map(|set| set.iter()).take_while(goes_on);
                 all.filter(|one| seen.insert(one)).take(limit).collect()
             }
-        }
+        };
+        work.check().map(|()| members)
     }
 
     fn answer(self, db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         let sets = args.iter().skip(1).map(|key| db.collection(key)).collect::<Result<Vec<_>, _>>();
-        let members = self.members(&sets?, usize::MAX);
+        let members = self.members(&sets?, usize::MAX, db.work())?;
         Ok(Reply::Set(members.into_iter().map(Reply::bulk).collect()))
     }
 
@@ -200,13 +214,15 @@ impl Together {
     fn store(self, db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         let sets = args.iter().skip(2).map(|key| db.collection(key)).collect::<Result<Vec<_>, _>>();
         let mut set = Set::default();
-        self.members(&sets?, usize::MAX).into_iter().for_each(|member| _ = set.insert(member));
+        self.members(&sets?, usize::MAX, db.work())?
+            .into_iter()
+            .for_each(|member| _ = set.insert(member));
         let len = set.len();
         if !db.planted().is(Mutant::EmptyResultKeepsTarget) {
             db.remove(args.get(1));
         }
         if len > 0 {
-            db.set(args.get(1), set.into_value(), None);
+            db.store(args.get(1), set.into_value(), None);
         }
         Ok(Reply::int(len))
     }
@@ -248,5 +264,5 @@ fn sintercard(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     }
     let sets = keys.map(|i| db.collection(args.get(i))).collect::<Result<Vec<_>, _>>()?;
     let limit = if limit == 0 { usize::MAX } else { limit };
-    Ok(Reply::int(Together::Inter.members(&sets, limit).len()))
+    Ok(Reply::int(Together::Inter.members(&sets, limit, db.work())?.len()))
 }

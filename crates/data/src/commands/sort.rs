@@ -7,6 +7,7 @@ use crate::number;
 use crate::script::Reach;
 use crate::spec::{Group, Keys, Run};
 use crate::value::{Collection, Hash, Kind, List, Value};
+use crate::work::Work;
 use core::cmp::Ordering;
 use wire::resp::{Args, Reply};
 
@@ -100,6 +101,7 @@ struct Sorter<'a> {
     args: &'a Args,
     reach: Reach,
     max_value: usize,
+    work: &'a Work,
     /// Whether entries may have to be loaded first, which nobody has done for keys that elements name.
     misses: bool,
     get: &'a dyn Fn(&[u8]) -> Option<&'a Entry>,
@@ -109,6 +111,9 @@ struct Sorter<'a> {
 impl<'a> Sorter<'a> {
     /// What a pattern finds for an element: the string in the key that it names, or in a field of it.
     fn find(&self, pattern: &[u8], element: &[u8]) -> Result<Option<&'a [u8]>, Reply> {
+        self.work.element(pattern);
+        self.work.bytes(element.len());
+        self.work.check()?;
         let Some(star) = pattern.iter().position(|byte| *byte == b'*') else { return Ok(None) };
         let rest = &pattern[star + 1..];
         // `->` at the very end is a part of the key.
@@ -157,6 +162,8 @@ impl<'a> Sorter<'a> {
         let mut all = Vec::with_capacity(elements.len());
         for element in elements.iter().copied() {
             let by = order.by.map_or(Ok(Some(element)), |by| self.find(by, element))?;
+            self.work.element(by.unwrap_or_default());
+            self.work.check()?;
             all.push((if order.alpha { 0.0 } else { number(by)? }, by, element));
         }
         all.sort_by(|one, other| match (order.alpha, order.by) {
@@ -174,6 +181,7 @@ impl<'a> Sorter<'a> {
     /// All that is answered or stored.
     fn run(&self, mut order: Order<'_>) -> Result<Vec<Reply>, Reply> {
         let (mut elements, collection) = self.elements()?;
+        self.work.passed(elements.len(), b"");
         let mut as_they_come = order.by.is_some_and(|by| !by.contains(&b'*'));
         if as_they_come && matches!(collection, Some(Collection::Set(_))) {
             // As Redis does where it is stored or a script asks: a set has no order of its own.
@@ -210,6 +218,7 @@ fn read(db: &crate::View<'_>, args: &Args, reach: Reach) -> Result<Reply, Reply>
         args,
         reach,
         max_value: db.max_value(),
+        work: db.work(),
         misses: db.misses(),
         get: &|key| db.get(key),
         is_foreign: &|name| db.is_foreign(name),
@@ -225,6 +234,7 @@ fn store(db: &mut crate::Writer<'_>, args: &Args, reach: Reach) -> Result<Reply,
         args,
         reach,
         max_value: seen.max_value(),
+        work: seen.work(),
         misses: seen.misses(),
         get: &|key| seen.get(key),
         is_foreign: &|name| seen.is_foreign(name),
@@ -241,7 +251,7 @@ fn store(db: &mut crate::Writer<'_>, args: &Args, reach: Reach) -> Result<Reply,
     }
     db.remove(store);
     if !sorted.is_empty() {
-        db.set(store, list.into_value(), None);
+        db.store(store, list.into_value(), None);
     }
     Ok(Reply::int(sorted.len()))
 }

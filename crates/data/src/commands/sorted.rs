@@ -130,7 +130,7 @@ pub(super) fn store(db: &mut Writer<'_>, key: &[u8], result: SortedSet) -> Reply
     let len = result.len();
     db.remove(key);
     if len > 0 {
-        db.set(key, result.into_value(), None);
+        db.store(key, result.into_value(), None);
     }
     Reply::int(len)
 }
@@ -388,7 +388,7 @@ fn zscan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     scan::cursor(args, 2)?;
     let Some(set) = db.collection::<SortedSet>(args.get(1))? else { return Ok(scan::nothing()) };
     let go = |from, count, each: &mut dyn FnMut([&[u8]; 2])| set.scan(from, count, each);
-    scan::elements(args, go, |[member, score]| {
+    scan::elements(db.work(), args, go, |[member, score]| {
         [Reply::bulk(member), Reply::bulk(number::show_float(SortedSet::number(score)))]
     })
 }

@@ -1,7 +1,6 @@
 //! Strings: counting, cutting, and many at once.
 
 use super::{integer, key, not_a_float, pairs, rows};
-use crate::entry::Entry;
 use crate::number;
 use crate::spec::{Group, Run};
 use crate::value::Value;
@@ -160,16 +159,10 @@ fn setrange(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let (key, part) = (args.get(1), args.get(3));
     let offset =
         usize::try_from(integer(args, 2)?).map_err(|_| Reply::err("ERR offset is out of range"))?;
-    let entry = db.get(key);
-    let was = entry.map(Entry::string).transpose()?.map_or(&[][..], |bytes| &bytes[..]);
+    let was = db.bytes(key)?;
     if part.is_empty() {
         return Ok(Reply::int(was.len()));
     }
     let end = fits(db, offset.checked_add(part.len()))?;
-    let mut bytes = was.to_vec();
-    bytes.resize(bytes.len().max(end), 0);
-    bytes[offset..end].copy_from_slice(part);
-    let (len, expiry) = (bytes.len(), entry.and_then(|entry| entry.expiry));
-    db.set(key, Value::String(Bytes::from(bytes)), expiry);
-    Ok(Reply::int(len))
+    db.patch(key, end, |bytes| bytes[offset..end].copy_from_slice(part)).map(Reply::int)
 }

@@ -1,6 +1,6 @@
 //! That the indexes agree with the entries.
 
-use super::Db;
+use super::{Db, Sizes};
 use stdx::Bytes;
 use storage::Lookup;
 
@@ -26,8 +26,10 @@ impl Db {
     pub fn check_all(&self) {
         self.check();
         let (mut expiring, mut keys) = (0, 0);
+        let mut sizes = Sizes::new(self.misses());
         self.each(|key, entry| {
             keys += 1;
+            sizes.resize(key, 0, entry.value.logical_len());
             assert_eq!(self.ordered.contains(key), self.is_ordered(key), "order of {key:?}");
             assert!(entry.created <= entry.modified && entry.version >= 1, "history of {key:?}");
             assert!(!entry.value.is_gone(), "nothing is left under {key:?}");
@@ -41,6 +43,7 @@ impl Db {
             }
         });
         assert!(self.ordered.iter().all(|key| self.table.peek(key).is_some()), "ordered and gone");
+        assert_eq!(sizes, self.sizes, "lengths of values were counted wrong");
         assert_eq!(keys, self.table.len(), "a scan visits every key once");
         assert_eq!(expiring, self.expiries.len(), "the index holds what no entry has");
     }

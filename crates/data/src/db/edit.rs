@@ -35,6 +35,7 @@ impl Db {
                 Some(place) => place.copy_from_slice(bytes),
                 None => {
                     growth.resize(entry.value.logical_len(), bytes.len());
+                    self.sizes.resize(key, entry.value.logical_len(), bytes.len());
                     let new = Value::String(Bytes::from(bytes));
                     remains.take(core::mem::replace(&mut entry.value, new));
                 }
@@ -68,7 +69,9 @@ impl Db {
             if entry.is_due(cx.now_ms) {
                 return false;
             }
+            let len = entry.value.len();
             let written = matches!(changed.insert(change(&mut entry.value)), Ok((_, true)));
+            self.work.removed(len.saturating_sub(entry.value.len()));
             if written {
                 entry.modified = cx.index.max(entry.created);
                 entry.version += 1;
@@ -93,6 +96,7 @@ impl Db {
                     sum.reweigh(key, entry, weight);
                 }
                 growth.resize(before, entry.value.logical_len());
+                self.sizes.resize(key, before, entry.value.logical_len());
                 gone = entry.value.is_gone();
             });
         }

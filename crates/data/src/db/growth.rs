@@ -5,6 +5,7 @@
 use super::Db;
 use crate::spec::Spec;
 use crate::value::Value;
+use crate::work::Work;
 use std::collections::BTreeMap;
 use stdx::Edition;
 use wire::resp::{Args, Reply};
@@ -48,6 +49,15 @@ impl Db {
     /// An entry or a read begins. It goes by the rules of `edition`.
     pub fn begin(&mut self, edition: Edition) {
         self.growth = Growth { edition, bytes: 0 };
+        self.work = Work::new(edition, self.before.is_some());
+        if self.unweighed.is_much() {
+            self.weigh_patched();
+        }
+    }
+
+    /// Since [`Db::begin`].
+    pub fn work(&self) -> &Work {
+        &self.work
     }
 
     /// As [`Db::begin`] was told.
@@ -55,9 +65,9 @@ impl Db {
         self.growth.edition
     }
 
-    /// Whether the rest of a pipeline is left to another entry.
-    pub fn has_grown_enough(&self) -> bool {
-        self.growth.exceeds(ENOUGH)
+    /// Whether the rest of a pipeline is left to another entry or read.
+    pub fn has_done_enough(&self) -> bool {
+        self.growth.exceeds(ENOUGH) || self.work.is_enough()
     }
 
     /// How many entries of streams a command may make pending for a consumer; one at least, which costs about what the

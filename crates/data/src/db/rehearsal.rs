@@ -27,6 +27,7 @@ impl Db {
     /// [misses](Db::misses).
     pub fn rehearse(&mut self) {
         assert!(self.before.is_none() && !self.misses(), "one rehearsal at a time, in memory");
+        self.weigh_patched();
         self.before = Some(Box::new(Before {
             entries: BTreeMap::new(),
             removals: self.removals.clone(),

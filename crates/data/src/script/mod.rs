@@ -29,7 +29,7 @@ use redis::Redis;
 use stdx::Edition;
 use wire::resp::{Args, Reply};
 
-/// Its own steps take a second or so at most, and less than a node may be silent for. What it calls takes its own time.
+/// Its own steps take a second or so at most, and less than a node may be silent for. For its calls see `work`.
 const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20, edition: Edition::NEWEST };
 /// What errors call a script.
 const CHUNK: &str = "user_script";
@@ -39,6 +39,15 @@ const CHUNK: &str = "user_script";
 pub(super) enum Access<'s, 'd> {
     Read(&'s View<'d>),
     Write(&'s mut Writer<'d>),
+}
+
+impl Access<'_, '_> {
+    fn work(&self) -> &crate::Work {
+        match self {
+            Access::Read(view) => view.work(),
+            Access::Write(writer) => writer.work(),
+        }
+    }
 }
 
 /// The name under which a script is known: the SHA-1 of its text, in hexadecimal.

@@ -123,6 +123,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
 
     /// What the client hears of a script that took so many steps.
     pub(super) fn finish(self, reply: Reply, steps: u64) -> Reply {
+        self.access.work().script(steps);
         if let Some(caller) = self.caller {
             caller.spend(steps, 0);
         }
@@ -248,8 +249,12 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
 
     /// `redis.call` and `redis.pcall`.
     fn call(&mut self, heap: &Heap, given: &[Value]) -> Result<Value, Fault> {
+        if self.access.work().is_spent() {
+            return Err(Fault::Spent("the commands that it calls are too much work"));
+        }
         let answer = command(given).map_err(String::from).and_then(|args| self.execute(&args));
         let budget = self.caller.as_ref().and_then(|caller| caller.budget);
+        answer.iter().for_each(|reply| self.access.work().reply(reply));
         match answer {
             _ if self.unready => Err(Fault::Spent("what it read is being made ready")),
             _ if budget.is_some_and(Budget::is_spent) => Err(Fault::Spent("it is not rehearsed")),
@@ -264,6 +269,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
 
     /// Arguments are copied or hashed, which the interpreter does not count.
     fn pass(&mut self, bytes: usize) -> Result<(), Fault> {
+        self.access.work().bytes(bytes);
         match &mut self.caller {
             Some(caller) => caller.spend((bytes / BYTES_A_STEP) as u64, 0),
             None if self.edition.is_strict() => {}

@@ -4,7 +4,7 @@ use super::{args, at, random_command};
 use crate::{Context, Db, Unready, command_keys, execute, lookup, outline, read};
 use sim::SimDisk;
 use std::collections::VecDeque;
-use stdx::{Bytes, Planted, Prng};
+use stdx::{Bytes, Edition, Planted, Prng};
 use storage::{Answer, Ask, Engine, EngineConfig, Lookup, Needs, TableId};
 use wire::resp::Args;
 
@@ -91,6 +91,7 @@ fn the_same_answers_as_in_memory() {
     for seed in 0..240 {
         let mut prng = Prng::new(seed);
         let (mut far, mut near, mut now) = (Far::new(), Db::new(1 << 20), 1_000);
+        let mut replay = Db::missing(1 << 20, &mut Prng::new(0), 1, u64::MAX);
         for index in 1..250 {
             now += prng.below(300);
             let (command, cx) = (random_command(&mut prng), at(now, index));
@@ -110,6 +111,7 @@ fn the_same_answers_as_in_memory() {
             }
             assert_eq!(far.db.expire_due(now, limit), near.expire_due(now, limit));
             expired += usize::from(limit > 0);
+            far.db.begin(Edition::First);
             let reply = execute(&mut near, cx, &command);
             assert_eq!(
                 execute(&mut far.db, cx, &command),
@@ -122,11 +124,18 @@ fn the_same_answers_as_in_memory() {
                 (far.db.due(now), far.db.next_expiry()),
                 (near.due(now), near.next_expiry())
             );
+            replay.expire_due(now, limit);
+            replay.begin(Edition::First);
+            execute(&mut replay, cx, &command);
+            assert_eq!(far.db.work(), replay.work(), "seed {seed}, {index}: {command:?}");
             far.db.check();
             far.over(&mut prng);
         }
         loads += far.loads;
         assert_eq!(far.whole().digest(), near.digest(), "seed {seed}");
+        let mut loaded = Far::new().db;
+        loaded.load_chunk(&near.slice(0, usize::MAX, &|_| true).unwrap().0).unwrap();
+        assert_eq!(far.db.sizes, loaded.sizes, "seed {seed}");
     }
     assert!(loads > 2_000 && unready > 5, "only {loads} loads, {unready} unready, {expired}");
 }

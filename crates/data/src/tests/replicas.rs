@@ -6,7 +6,7 @@ use stdx::Prng;
 use storage::Needs;
 use wire::resp::{Args, Reply};
 
-fn snapshot(db: &mut Db, prng: &mut Prng) -> Vec<Vec<u8>> {
+pub(super) fn snapshot(db: &mut Db, prng: &mut Prng) -> Vec<Vec<u8>> {
     let mut chunks = Vec::new();
     while let Some(chunk) = db.chunk(1 + prng.index(200)).ready() {
         chunks.push(chunk);
@@ -14,7 +14,7 @@ fn snapshot(db: &mut Db, prng: &mut Prng) -> Vec<Vec<u8>> {
     chunks
 }
 
-fn load(chunks: &[Vec<u8>], removals: &[u64]) -> Db {
+pub(super) fn load(chunks: &[Vec<u8>], removals: &[u64]) -> Db {
     let mut db = Db::default();
     db.set_removals(removals.to_vec()).unwrap();
     for chunk in chunks {

@@ -75,3 +75,57 @@ fn equal_states_have_equal_sums_whatever_came_first() {
     );
     assert_ne!(other.sum(), db.sum());
 }
+
+/// Beside a table that writes each string anew; amid scans, snapshots and rehearsals.
+#[test]
+fn strings_that_are_patched_are_as_if_written_anew() {
+    for seed in 0..20 {
+        let (mut prng, mut db, mut twin) = (Prng::new(seed), Db::default(), Db::as_if_on_disk());
+        let mut shown = Vec::new();
+        for index in 1..1_000 {
+            let (key, at, bit) = (prng.below(8), prng.below(500), prng.below(2));
+            let line = match prng.below(12) {
+                0 => format!("PEXPIRE {key} {at}"),
+                1 => format!("COPY {key} {bit} REPLACE"),
+                2 => format!("GET {key}"),
+                3 => format!("SET {key} {}", "v".repeat(500)),
+                4..6 => format!("SETRANGE {key} {at} {index}"),
+                6..8 => format!("BITFIELD {key} INCRBY i9 #{at} 3 INCRBY i9 #{at} -{}", 3 + bit),
+                _ => format!("SETBIT {key} {} {bit}", 7 * at),
+            };
+            let (cx, args) = (super::at(index, index), super::args(&line));
+            match prng.below(20) {
+                0..4 => assert_ne!(db.check_sum(3), Some(false), "seed {seed}, {index}"),
+                4 => {
+                    db.rehearse();
+                    execute(&mut db, cx, &args);
+                    db.take_back();
+                }
+                _ => {}
+            }
+            shown.push([&mut db, &mut twin].map(|it| {
+                it.listen(true);
+                (execute(it, cx, &args), it.take_events(), it.sum())
+            }));
+        }
+        assert!(shown.iter().all(|[one, other]| one == other), "seed {seed}");
+        let digest = db.digest();
+        db.freeze();
+        (0..8).for_each(|key| {
+            _ = super::run(&mut db, super::at(0, 1_000), &format!("SETRANGE {key} 0 !"));
+        });
+        let chunks = super::replicas::snapshot(&mut db, &mut prng);
+        assert_eq!(super::replicas::load(&chunks, twin.removals()).digest(), digest, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_bit_of_a_long_string_is_set_in_its_place() {
+    let mut db = Db::default();
+    let places = ["SETBIT b 99999 1", "SETBIT b 7 1", "SETRANGE b 9 x", "BITFIELD b SET u8 3 7"]
+        .map(|line| {
+            super::run(&mut db, super::at(1, 1), line);
+            (db.entry(b"b").unwrap().string().unwrap().as_ptr(), db.work().done())
+        });
+    assert_eq!(places, [places[0]; 4]);
+}

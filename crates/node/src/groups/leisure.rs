@@ -37,6 +37,11 @@ impl Allowance {
         self.bytes = self.bytes.saturating_sub(self.each + entry.bytes());
     }
 
+    /// A short entry may have been much work. A step's allowance is as much as ends a pipeline.
+    pub(super) fn spend_work(&mut self, work: u64) {
+        self.bytes = self.bytes.saturating_sub((work >> 8) as usize);
+    }
+
     pub(super) fn is_spent(self) -> bool {
         self.bytes == 0
     }

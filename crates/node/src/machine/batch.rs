@@ -60,11 +60,12 @@ impl Item {
             Item::Caller(_) => Reply::Null,
             Item::Exec { .. } if !self.watches_hold(db, cx) => Reply::NullArray,
             Item::Exec { commands, .. } => {
-                let all = Together::new(db);
-                seeded(cx, commands)
-                    .map(|(cx, args)| run(db, cx, args))
-                    .fold(all, Together::with)
-                    .reply()
+                let mut all = Together::new(db);
+                for (cx, args) in seeded(cx, commands) {
+                    let reply = db.work().check().err().unwrap_or_else(|| run(db, cx, args));
+                    all.push(reply, db);
+                }
+                all.reply()
             }
             Item::Effects { commands, seeds, reply } => {
                 for (args, seed) in commands.iter().zip(seeds).filter(|(it, _)| !publishes(it)) {
@@ -87,10 +88,14 @@ impl Item {
             Item::Caller(_) | Item::Effects { .. } => Ok(Reply::Null),
             Item::Exec { .. } if !self.watches_hold(db, cx) => Ok(Reply::NullArray),
             Item::Exec { commands, .. } => {
-                let mut replies = seeded(cx, commands).map(|(cx, args)| run(cx, args));
-                replies
-                    .try_fold(Together::new(db), |all, one| Ok(all.with(one?)))
-                    .map(Together::reply)
+                let mut all = Together::new(db);
+                for (cx, args) in seeded(cx, commands) {
+                    all.push(run(cx, args)?, db);
+                    if let Err(refusal) = db.work().check() {
+                        return Ok(refusal);
+                    }
+                }
+                Ok(all.reply())
             }
         }
     }
@@ -124,7 +129,7 @@ fn denials(caller: &Caller<'_>) -> Reply {
 }
 
 impl Keys {
-    /// Executes items until their replies are long or much is added; those that add are refused if memory is `full`.
+    /// Executes items until their replies are long or much is done; those that add are refused if memory is `full`.
     pub(super) fn batch(
         &mut self,
         cx: Context,
@@ -137,7 +142,7 @@ impl Keys {
         }
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
-            if replies.full() || self.db.has_grown_enough() {
+            if replies.full() || self.db.has_done_enough() {
                 break;
             }
             if full && item.may_add() {
@@ -169,7 +174,7 @@ impl Keys {
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
             let begun = replies.list.len() > at + 1;
-            let enough = self.db.has_grown_enough() || caller.budget.is_some_and(Stage::is_enough);
+            let enough = self.db.has_done_enough() || caller.budget.is_some_and(Stage::is_enough);
             if replies.full() || begun && enough {
                 break;
             }
@@ -200,7 +205,7 @@ impl Keys {
         replies.list
     }
 
-    /// Answers items that only read, until their replies are long.
+    /// Answers items that only read, until their replies are long or much is done.
     pub(super) fn read_batch(&self, cx: Context, items: &[Item]) -> Result<Vec<Reply>, Unready> {
         let Some((at, user)) = Item::caller(items) else {
             return self.read_all(cx, items, |cx, args| data::read(&self.db, cx, args));
@@ -223,7 +228,7 @@ impl Keys {
         }
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
-            if replies.full() {
+            if replies.full() || self.db.has_done_enough() {
                 break;
             }
             replies.push(item.read(&self.db, cx, &mut run)?);

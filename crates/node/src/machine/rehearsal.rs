@@ -63,11 +63,12 @@ impl Machine {
         let waiters = keys.waiters.clone();
         keys.db.rehearse();
         let mut stage = Stage { budget: BUDGET, items: Vec::new() };
-        let mut payloads = Vec::new();
+        let (mut payloads, mut work) = (Vec::new(), 0);
         while let Some(body) = bodies.pop_front() {
             let (payload, is_known) = self.rehearse_one(group, propose(body), &mut stage);
             payloads.push(payload);
-            if !is_known || Stage::is_enough(stage.budget) {
+            work += self.work();
+            if !is_known || work > data::Work::ENOUGH || Stage::is_enough(stage.budget) {
                 break;
             }
         }
@@ -89,7 +90,9 @@ impl Machine {
         stage: &mut Stage,
     ) -> (Bytes, bool) {
         let sealed = |it: &Proposal| seal::command(group, it, &mut Vec::new());
-        let is_whole = |it: &Machine| it.keys().is_some_and(|keys| !keys.db.is_spoilt());
+        let is_whole = |it: &Machine| {
+            it.keys().is_some_and(|keys| !keys.db.is_spoilt() && !keys.db.work().is_spent())
+        };
         if !can_be_taken_back(&proposal.body.operation) {
             return (sealed(&proposal), false);
         }

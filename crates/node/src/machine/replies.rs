@@ -46,27 +46,32 @@ pub(super) struct Together {
     list: Vec<Reply>,
     bytes: usize,
     longest: usize,
+    /// Some commands were too much work.
+    is_cut: bool,
 }
 
 impl Together {
     pub(super) fn new(db: &Db) -> Together {
         let bytes = Reply::Array(Vec::new()).weight();
-        Together { list: Vec::new(), bytes, longest: db.max_value() + LONGEST_REPLY }
+        Together { list: Vec::new(), bytes, longest: db.max_value() + LONGEST_REPLY, is_cut: false }
     }
 
-    pub(super) fn with(mut self, reply: Reply) -> Together {
+    pub(super) fn push(&mut self, reply: Reply, db: &Db) {
+        self.is_cut |= reply.is_error() && db.work().is_spent();
+        db.work().reply(&reply);
         self.bytes += reply.weight();
         if self.bytes <= self.longest {
             self.list.push(reply);
         }
-        self
     }
 
     pub(super) fn reply(self) -> Reply {
-        if self.bytes > self.longest {
-            too_long(self.bytes, self.longest)
-        } else {
-            Reply::Array(self.list)
+        match self.bytes > self.longest {
+            false => Reply::Array(self.list),
+            true if self.is_cut => Reply::err(
+                "UNKNOWN too much work at once: only the first commands were done, and their replies are too long",
+            ),
+            true => too_long(self.bytes, self.longest),
         }
     }
 }

@@ -1,8 +1,9 @@
 //! BITFIELD: integers of any width at any bit.
 
-use super::{at_least, offset, put_changed, syntax};
+use super::{byte_at, offset, syntax};
 use crate::commands::integer;
 use crate::view::{View, Writer};
+use alloc::collections::BTreeMap;
 use wire::resp::{Args, Reply};
 
 /// What becomes of a value that does not fit.
@@ -28,6 +29,22 @@ enum Operation {
     Add(i64),
 }
 
+/// A string under the bytes that a command has written so far.
+struct Draft<'a> {
+    old: &'a [u8],
+    new: BTreeMap<usize, u8>,
+}
+
+impl Draft<'_> {
+    fn of(old: &[u8]) -> Draft<'_> {
+        Draft { old, new: BTreeMap::new() }
+    }
+
+    fn byte(&self, at: usize) -> u8 {
+        self.new.get(&at).copied().unwrap_or_else(|| byte_at(self.old, at))
+    }
+}
+
 impl Field {
     fn parse(args: &Args, i: usize, longest: usize) -> Result<Field, Reply> {
         let invalid = || {
@@ -51,19 +68,25 @@ impl Field {
         Ok(Field { signed, bits, at })
     }
 
-    fn read(self, bytes: &[u8]) -> i128 {
-        let bit = |at: usize| bytes.get(at / 8).map_or(0, |byte| byte >> (7 - at % 8) & 1);
-        let value =
-            (self.at..self.at + self.bits).fold(0, |sum, at| sum << 1 | i128::from(bit(at)));
-        self.wrap(value)
+    /// The bytes that it lies in, nine at most; and how many bits of the last are behind it.
+    fn span(self) -> (core::ops::Range<usize>, usize) {
+        let end = (self.at + self.bits).div_ceil(8);
+        (self.at / 8..end, 8 * end - self.at - self.bits)
     }
 
-    fn write(self, bytes: &mut [u8], value: i128) {
-        for (i, at) in (self.at..self.at + self.bits).rev().enumerate() {
-            let mask = 0x80 >> (at % 8);
-            let on = value >> i & 1 == 1;
-            bytes[at / 8] = if on { bytes[at / 8] | mask } else { bytes[at / 8] & !mask };
-        }
+    fn around(self, draft: &Draft<'_>) -> i128 {
+        self.span().0.fold(0, |all, at| all << 8 | i128::from(draft.byte(at)))
+    }
+
+    fn read(self, draft: &Draft<'_>) -> i128 {
+        self.wrap(self.around(draft) >> self.span().1)
+    }
+
+    fn write(self, draft: &mut Draft<'_>, value: i128) {
+        let (places, behind) = self.span();
+        let mask = ((1 << self.bits) - 1) << behind;
+        let all = self.around(draft) & !mask | value << behind & mask;
+        draft.new.extend(places.rev().zip(all.to_le_bytes()));
     }
 
     fn bounds(self) -> (i128, i128) {
@@ -137,15 +160,15 @@ fn number(value: i128) -> Reply {
     Reply::Int(i64::try_from(value).expect("a field has 64 bits with its sign, or 63"))
 }
 
-fn run(bytes: &mut [u8], (field, operation, overflow): Step) -> Reply {
-    let was = field.read(bytes);
+fn run(draft: &mut Draft<'_>, (field, operation, overflow): Step) -> Reply {
+    let was = field.read(draft);
     let now = match operation {
         Operation::Get => return number(was),
         Operation::Set(value) => field.fit(field.given(value), overflow),
         Operation::Add(by) => field.fit(was + i128::from(by), overflow),
     };
     let Some(now) = now else { return Reply::Null };
-    field.write(bytes, now);
+    field.write(draft, now);
     number(if matches!(operation, Operation::Set(_)) { was } else { now })
 }
 
@@ -153,16 +176,22 @@ pub(super) fn bitfield(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply>
     let steps = parse(args, db.max_value(), false)?;
     let writes = steps.iter().filter(|(_, operation, _)| !matches!(operation, Operation::Get));
     let len = writes.map(|(field, ..)| (field.at + field.bits).div_ceil(8)).max();
-    let (mut bytes, expiry) = at_least(db, args.get(1), len.unwrap_or(0))?;
-    let replies = steps.into_iter().map(|step| run(&mut bytes, step)).collect();
-    if len.is_some() {
-        put_changed(db, args.get(1), &bytes, expiry);
+    let mut draft = Draft::of(db.bytes(args.get(1))?);
+    let replies = steps.into_iter().map(|step| run(&mut draft, step)).collect();
+    let Draft { old, new } = draft;
+    // As with SETBIT, what stays as it was is not written.
+    if let Some(len) = len
+        && (old.len() < len || new.iter().any(|(at, byte)| old[*at] != *byte))
+    {
+        db.patch(args.get(1), len, |bytes| {
+            new.into_iter().for_each(|(at, byte)| bytes[at] = byte);
+        })?;
     }
     Ok(Reply::Array(replies))
 }
 
 pub(super) fn bitfield_ro(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let steps = parse(args, db.max_value(), true)?;
-    let bytes = db.string(args.get(1))?.map_or(&[][..], |bytes| &bytes[..]);
-    Ok(Reply::Array(steps.into_iter().map(|(field, ..)| number(field.read(bytes))).collect()))
+    let draft = Draft::of(db.string(args.get(1))?.map_or(&[], |bytes| bytes));
+    Ok(Reply::Array(steps.into_iter().map(|(field, ..)| number(field.read(&draft))).collect()))
 }

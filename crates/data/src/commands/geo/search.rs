@@ -6,6 +6,7 @@ use crate::commands::integer;
 use crate::number;
 use crate::value::SortedSet;
 use crate::view::{View, Writer};
+use crate::work::Work;
 use wire::resp::{Args, Reply};
 
 /// How a query is written.
@@ -202,7 +203,7 @@ impl<'a> Query<'a> {
         Ok(())
     }
 
-    fn run<'s>(&self, set: &'s SortedSet) -> Vec<Found<'s>> {
+    fn run<'s>(&self, set: &'s SortedSet, work: &Work) -> Vec<Found<'s>> {
         let (Some(middle), Some(shape)) = (self.middle, self.shape) else { return Vec::new() };
         let enough = if self.any { self.count } else { usize::MAX };
         let within = shape.cells(middle).into_iter().flat_map(|cell| {
@@ -211,6 +212,7 @@ impl<'a> Query<'a> {
             set.iter(set.bound(cell.scores().start as f64, false)).take_while(inside)
         });
         let found = within.filter_map(|(member, score)| {
+            work.elements(1);
             let distance = shape.reach(middle, Place::of(score))?;
             Some(Found { member, score, distance })
         });
@@ -238,15 +240,15 @@ impl<'a> Query<'a> {
         Reply::Array(all)
     }
 
-    fn replies(&self, set: Option<&SortedSet>) -> Reply {
-        let found = set.map_or(Vec::new(), |set| self.run(set));
+    fn replies(&self, set: Option<&SortedSet>, work: &Work) -> Reply {
+        let found = set.map_or(Vec::new(), |set| self.run(set, work));
         Reply::Array(found.iter().map(|one| self.show(one)).collect())
     }
 }
 
 pub(super) fn answer(db: &View<'_>, args: &Args, form: Form) -> Result<Reply, Reply> {
     let set = db.collection(args.get(1))?;
-    Ok(Query::parse(set, args, form)?.replies(set))
+    Ok(Query::parse(set, args, form)?.replies(set, db.work()))
 }
 
 /// The forms that may store what they find.
@@ -254,9 +256,9 @@ pub(super) fn store(db: &mut Writer<'_>, args: &Args, form: Form) -> Result<Repl
     let source = if form == Form::SearchStore { 2 } else { 1 };
     let set = db.collection(args.get(source))?;
     let query = Query::parse(set, args, form)?;
-    let Some(key) = query.store else { return Ok(query.replies(set)) };
+    let Some(key) = query.store else { return Ok(query.replies(set, db.work())) };
     let mut result = SortedSet::default();
-    for one in set.map_or(Vec::new(), |set| query.run(set)) {
+    for one in set.map_or(Vec::new(), |set| query.run(set, db.work())) {
         let distance = one.distance / query.unit;
         result.set(one.member, if query.stores_distance { distance } else { one.score });
     }

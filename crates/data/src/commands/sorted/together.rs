@@ -6,6 +6,7 @@ use crate::commands::integer;
 use crate::entry::{Entry, wrong_type};
 use crate::value::{Collection, SortedSet, Value};
 use crate::view::{View, Writer};
+use crate::work::Work;
 use wire::resp::{Args, Reply};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -160,21 +161,33 @@ impl Query {
         &self,
         args: &Args,
         look: impl Fn(&[u8]) -> Option<&'a Entry>,
+        work: &Work,
     ) -> Result<SortedSet, Reply> {
         let inputs = self.keys.iter().map(|(i, weight)| Input::of(look(args.get(*i)), *weight));
         let mut inputs = inputs.collect::<Result<Vec<Input<'_>>, Reply>>()?;
         let mut result = SortedSet::default();
+        let goes_on = |(member, _): &(&[u8], f64)| {
+            work.element(member);
+            work.elements(2);
+            !work.is_spent()
+        };
+        let find = |input: &Input<'_>, member| {
+            work.element(member);
+            if work.is_spent() { None } else { input.score(member) }
+        };
         match self.what {
             Together::Union => {
-                for (member, score) in inputs.iter().flat_map(|input| input.iter()) {
+                for (member, score) in
+                    inputs.iter().flat_map(|input| input.iter()).take_while(goes_on)
+                {
                     let before = result.score(member);
                     result.set(member, before.map_or(score, |was| self.aggregate.of(was, score)));
                 }
             }
             Together::Inter => {
                 inputs.sort_by_key(|input| input.len());
-                for (member, score) in inputs[0].iter() {
-                    let others = inputs[1..].iter().map(|input| input.score(member));
+                for (member, score) in inputs[0].iter().take_while(goes_on) {
+                    let others = inputs[1..].iter().map(|input| find(input, member));
                     let all = others.collect::<Option<Vec<f64>>>();
                     if let Some(all) = all {
                         let fold = |was, score| self.aggregate.of(was, score);
@@ -186,20 +199,20 @@ impl Query {
                 }
             }
             Together::Diff => {
-                for (member, score) in inputs[0].iter() {
-                    if inputs[1..].iter().all(|input| input.score(member).is_none()) {
+                for (member, score) in inputs[0].iter().take_while(goes_on) {
+                    if inputs[1..].iter().all(|input| find(input, member).is_none()) {
                         result.set(member, score);
                     }
                 }
             }
         }
-        Ok(result)
+        work.check().map(|()| result)
     }
 }
 
 fn answer(db: &View<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
     let query = Query::parse(args, (what, 1, false), |key| db.get(key))?;
-    let result = query.result(args, |key| db.get(key))?;
+    let result = query.result(args, |key| db.get(key), db.work())?;
     Ok(if query.with_scores {
         Reply::Pairs(result.iter(0).map(pair).collect())
     } else {
@@ -209,7 +222,7 @@ fn answer(db: &View<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
 
 fn keep(db: &mut Writer<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
     let query = Query::parse(args, (what, 2, false), |key| db.get(key))?;
-    let result = query.result(args, |key| db.get(key))?;
+    let result = query.result(args, |key| db.get(key), db.work())?;
     Ok(store(db, args.get(1), result))
 }
 
@@ -227,7 +240,7 @@ pub(super) fn zdiff(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 
 pub(super) fn zintercard(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let query = Query::parse(args, (Together::Inter, 1, true), |key| db.get(key))?;
-    Ok(Reply::int(query.result(args, |key| db.get(key))?.len()))
+    Ok(Reply::int(query.result(args, |key| db.get(key), db.work())?.len()))
 }
 
 pub(super) fn zunionstore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {

@@ -53,9 +53,10 @@ impl Shown<'_> {
         Ok(Some(Shown { from, to, most, idle, consumer: args.try_get(at + 3) }))
     }
 
-    fn of(&self, stream: &Stream, group: &[u8], now_ms: u64) -> Reply {
+    fn of(&self, stream: &Stream, group: &[u8], db: &View<'_>) -> Reply {
         let show = |(id, pending): (Id, Pending)| {
-            let idle = now_ms.saturating_sub(pending.time);
+            db.work().elements(1);
+            let idle = db.cx().now_ms.saturating_sub(pending.time);
             let both = [Reply::int(idle), Reply::int(pending.count)];
             let names = [bulk(id), Reply::bulk(&pending.consumer)];
             (idle >= self.idle).then(|| Reply::Array(names.into_iter().chain(both).collect()))
@@ -81,7 +82,7 @@ pub(super) fn xpending(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     has_group(stream, args)?;
     let stream = stream.expect("it has the group");
     if let Some(wanted) = wanted {
-        return Ok(wanted.of(stream, group, db.cx().now_ms));
+        return Ok(wanted.of(stream, group, db));
     }
     let Some((first, _)) = stream.pending(group, Id::default()).next() else {
         return Ok(Reply::Array(vec![Reply::int(0), Reply::Null, Reply::Null, Reply::NullArray]));

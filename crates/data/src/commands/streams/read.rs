@@ -2,11 +2,12 @@
 
 use super::groups::{edit_for, short};
 use super::{Stream, bulk, ids, shown};
-use crate::commands::repeats::seldom;
+use crate::commands::repeats::{Room, seldom};
 use crate::commands::{integer, syntax};
 use crate::spec::{keys, lookup};
 use crate::value::{Id, Pending, Progress};
 use crate::view::{View, Writer};
+use stdx::Edition;
 use wire::resp::{Args, Reply};
 
 /// A client that had to wait is given no more entries than this at once, unless it said how many.
@@ -187,9 +188,18 @@ fn answer(found: Vec<(Reply, Reply)>) -> Reply {
     if found.is_empty() { Reply::NullArray } else { Reply::Named(found) }
 }
 
+/// For the entries of all streams of one command: they may be copies of one.
+fn room_for_entries(db: &View<'_>) -> Room {
+    if db.edition() < Edition::Fourth {
+        Room::of(usize::MAX)
+    } else {
+        Room::for_copies(db.max_value())
+    }
+}
+
 pub(super) fn xread(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let reading = Reading::parse(args)?;
-    let mut found = Vec::new();
+    let (mut found, mut room) = (Vec::new(), room_for_entries(db));
     for (i, one) in (reading.first..).zip(reading.each(args)) {
         // That it is of another type is said before anything about what is wanted of it.
         let stream = db.collection::<Stream>(args.get(i))?;
@@ -199,6 +209,7 @@ pub(super) fn xread(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         let entries = stream.entries(from);
         let entries: Vec<Reply> =
             entries.take(reading.count.unwrap_or(usize::MAX)).map(shown).collect();
+        room.take(entries.iter().map(Reply::weight))?;
         if !entries.is_empty() {
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
@@ -269,7 +280,7 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         one?;
     }
     let (now_ms, most) = (db.cx().now_ms, reading.count.unwrap_or(usize::MAX));
-    let mut found = Vec::new();
+    let (mut found, mut left) = (Vec::new(), room_for_entries(&db.view()));
     for one in reading.each(args) {
         let (key, wish) = one?;
         let stream = db.collection::<Stream>(key)?;
@@ -287,7 +298,11 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
             };
             Ok((entries, true))
         })?;
+        let is_full = left.take(entries.iter().map(Reply::weight)).is_err();
         found.push((Reply::bulk(key), Reply::Array(entries)));
+        if is_full {
+            break; // No error: it has changed something.
+        }
     }
     Ok(answer(found))
 }

@@ -161,3 +161,67 @@ fn an_entry_adds_only_so_much() {
         assert!(old.keys().unwrap().db.len() >= 50);
     }
 }
+
+/// The replies to a batch, on a state where `long` has 8 MiB, a key 4 KiB, and `n` is absent; and what `n` is then.
+fn costly(items: Vec<Item>) -> (Vec<Reply>, Vec<Reply>) {
+    let line = |it: &str| vec![Item::Command(it.split(' ').collect())];
+    let (long, key) =
+        (line("SETRANGE long 8388607 x"), line(&format!("INCR {}", "k".repeat(4096))));
+    let (mut leader, mut all) = (machine(), Vec::new());
+    for (index, items) in (1..).zip([long, key, items, line("INCRBY n 0")]) {
+        let (asked, logged) =
+            round(&mut leader, &mut [body(index, batch(items))].into(), 1).remove(0);
+        let mut twin = leader.clone();
+        let Outcome::Done(replies) = leader.apply(index, &logged) else { panic!("not done") };
+        twin.apply(index, &asked);
+        assert_eq!(leader.digest(), twin.digest());
+        all.push(replies);
+    }
+    (all.remove(2), all.remove(2))
+}
+
+#[test]
+fn a_pipeline_of_scripts_that_never_end_takes_an_entry_for_each() {
+    let (replies, n) =
+        costly(vec![Item::Command(eval("redis.call('incr','n') while 1 do end")); 3]);
+    assert_eq!((replies.len(), n), (2, vec![Reply::Int(1)]));
+}
+
+#[test]
+fn a_script_ends_when_what_it_calls_is_too_much_work() {
+    let script = "local p = '*[x]'..('p'):rep(2^17) \
+        while 1 do redis.call('incr','n') redis.pcall('keys',p) end";
+    let (replies, n) = costly(vec![Item::Command(eval(script))]);
+    assert!(matches!(&replies[1], Reply::Error(it) if it.contains("too much work")), "{replies:?}");
+    assert_eq!(n, [Reply::Int(16)]);
+}
+
+#[test]
+fn a_transaction_says_where_it_was_too_much_work() {
+    let exec = |read: &str, times| {
+        let lines = ["INCR n", read].repeat(times);
+        let commands = lines.iter().map(|it| it.split(' ').collect()).collect();
+        costly(vec![Item::Exec { watches: Vec::new(), commands }])
+    };
+    let (replies, n) = exec(&format!("KEYS *[x]{}", "p".repeat(1 << 17)), 20);
+    let [Reply::Array(each)] = &replies[..] else { panic!("{replies:?}") };
+    assert_eq!((&each[30], &n[0]), (&Reply::Int(16), &Reply::Int(16)));
+    assert!(each[31..].iter().all(Reply::is_error));
+    let (replies, n) = exec("GET long", 5_000);
+    assert!(
+        matches!(&replies[0], Reply::Error(it) if it.starts_with("UNKNOWN")),
+        "not all is done"
+    );
+    assert_eq!(n, [Reply::Int(4_096)]);
+}
+
+/// As an effect it would have room, and be done.
+#[test]
+fn a_write_that_was_too_much_work_is_no_effect() {
+    let keys = ["KEYS", &format!("*[x]{}", "p".repeat(2_075_000))].iter().collect();
+    let merge = ["PFMERGE", "n"].into_iter().chain(["p"; 9_000]).collect();
+    let commands = vec![eval("redis.call('pfadd','p')"), keys, merge];
+    let (replies, n) = costly(vec![Item::Exec { watches: Vec::new(), commands }]);
+    assert!(matches!(&replies[1], Reply::Array(it) if !it[1].is_error() && it[2].is_error()));
+    assert_eq!(n, [Reply::Int(0)]);
+}

@@ -1,0 +1,122 @@
+//! What one entry of the log, or one read, may do. While it is applied its node does nothing else; so does every node
+//! with a replica, and again at each start. Redis has `SCRIPT KILL` and a restart for a loop that never ends. Here
+//! nobody can take an entry back, and no clock can end it at the same place everywhere: so work is counted.
+//!
+//! The unit is a byte that is looked at, about a nanosecond. Who takes longer than its arguments are long says so.
+//!
+//! Invariant: the count follows from the contents and the commands, not from what is in a cache or the shape of a tree.
+//! It decides where an entry ends, so **to change a price takes a new [`Edition`]**.
+
+use core::cell::Cell;
+use stdx::Edition;
+use wire::resp::Reply;
+
+/// After so much a leader gives up a rehearsal, lest it be deposed and the next one begin it anew.
+const REHEARSED: u64 = 1 << 29;
+/// After so much a command, script or transaction is ended.
+const MOST: u64 = 1 << 33;
+
+/// So many bytes are copied or hashed for one unit.
+const COPIED: usize = 4;
+/// An element that is looked up, sorted, stored or answered.
+const ELEMENT: usize = 128;
+/// An element of a list that is passed on the way to another.
+const PASSED: usize = 8;
+/// One that is removed from a collection.
+const REMOVED: usize = 32;
+/// A step of a script.
+const STEP: u64 = 32;
+/// Lua's libraries are built for each script.
+const SCRIPT: u64 = 1 << 17;
+
+/// Of the entry or read under way: no part of the state. Reads count too, hence the cell.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Work {
+    done: Cell<u64>,
+    most: Option<u64>,
+}
+
+impl Work {
+    /// After so much no other command of a pipeline is begun.
+    pub const ENOUGH: u64 = 1 << 26;
+
+    pub(crate) fn new(edition: Edition, is_rehearsed: bool) -> Work {
+        let most = if is_rehearsed { REHEARSED } else { MOST };
+        Work { done: Cell::new(0), most: (edition >= Edition::Fourth).then_some(most) }
+    }
+
+    /// So far, in units of about a nanosecond.
+    pub fn done(&self) -> u64 {
+        self.done.get()
+    }
+
+    fn add(&self, units: u64) {
+        self.done.set(self.done().saturating_add(units));
+    }
+
+    pub(crate) fn bytes(&self, len: usize) {
+        self.add(len as u64);
+    }
+
+    pub(crate) fn copy(&self, bytes: &[u8]) {
+        self.bytes(bytes.len() / COPIED);
+    }
+
+    pub(crate) fn element(&self, bytes: &[u8]) {
+        self.bytes(ELEMENT + bytes.len() / COPIED);
+    }
+
+    pub(crate) fn elements(&self, count: usize) {
+        self.bytes(count.saturating_mul(ELEMENT));
+    }
+
+    /// So many elements were compared with one that is `sought`.
+    pub(crate) fn passed(&self, count: usize, sought: &[u8]) {
+        self.bytes(count.saturating_mul(PASSED + sought.len() / 16));
+    }
+
+    pub(crate) fn removed(&self, count: usize) {
+        self.bytes(count * REMOVED);
+    }
+
+    pub(crate) fn script(&self, steps: u64) {
+        self.add(SCRIPT + STEP * steps);
+    }
+
+    /// A reply was made within a script or a transaction. Those of a pipeline end it by their length.
+    pub fn reply(&self, reply: &Reply) {
+        match reply {
+            Reply::Bulk(bytes) => self.element(bytes),
+            Reply::Array(all) | Reply::Set(all) => all.iter().for_each(|it| self.reply(it)),
+            Reply::Map(all) | Reply::Pairs(all) | Reply::Named(all) => {
+                all.iter().flat_map(|(key, value)| [key, value]).for_each(|it| self.reply(it));
+            }
+            _ => self.elements(1),
+        }
+    }
+
+    /// As [`crate::glob`]; false if that is too much.
+    pub(crate) fn glob(&self, pattern: &[u8], text: &[u8]) -> bool {
+        crate::glob::glob_while(pattern, text, |len| {
+            self.bytes(len);
+            !self.is_spent()
+        })
+    }
+
+    /// Whether the rest of a pipeline is left to another entry or read.
+    pub fn is_enough(&self) -> bool {
+        self.done() > Work::ENOUGH && self.most.is_some()
+    }
+
+    /// Whether no more may be done. A rehearsal is void then; else its effects take less, and none is refused.
+    pub fn is_spent(&self) -> bool {
+        self.most.is_some_and(|most| self.done() > most)
+    }
+
+    /// Refuses a command that has changed nothing so far, if no more may be done.
+    pub fn check(&self) -> Result<(), Reply> {
+        const TEXT: &str =
+            "ERR too much work at once: this command was not done; what was written before stays";
+        if self.is_spent() { Err(Reply::err(TEXT)) } else { Ok(()) }
+    }
+}
