@@ -76,7 +76,7 @@ fn equal_states_have_equal_sums_whatever_came_first() {
     assert_ne!(other.sum(), db.sum());
 }
 
-/// Beside a table that writes each string anew; amid scans, snapshots and rehearsals.
+/// Beside a table that writes each string anew; amid scans and rehearsals, and under a snapshot.
 #[test]
 fn strings_that_are_patched_are_as_if_written_anew() {
     for seed in 0..20 {

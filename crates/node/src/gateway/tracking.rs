@@ -155,7 +155,7 @@ impl Gateway {
         };
         if redirect.is_some() && conn.is_confined() {
             self.notify(to, |conn| {
-                conn.push(&[Reply::bulk("message"), Reply::bulk(CHANNEL), what])
+                conn.push(&[Reply::bulk("message"), Reply::bulk(CHANNEL), what]);
             });
         } else if conn.version == Version::Resp3 {
             self.notify(to, |conn| conn.push(&[Reply::bulk("invalidate"), what]));
