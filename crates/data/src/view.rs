@@ -127,8 +127,8 @@ impl<'a> View<'a> {
     /// the next position, 0 at the end.
     pub fn scan(&self, from: u64, each: &mut dyn FnMut(&[u8], &Entry)) -> u64 {
         let step = self.db.table.scan(from, &mut |key, entry| {
+            self.work().element(key);
             if self.living(entry) {
-                self.work().element(key);
                 each(key, entry);
             }
         });

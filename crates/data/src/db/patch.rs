@@ -1,4 +1,4 @@
-//! Changing a few bytes of a long string, such as a bitmap, at the cost of those bytes. The string is neither copied nor
+//! Changing a few bytes of a long string, such as a bitmap, at the cost of those bytes. The string is not copied or
 //! digested: its part of the sum stays what it was until somebody needs it.
 //!
 //! Invariant: the sum is that of the weights that are kept, and each is its entry's unless the key is [`Unweighed`].
@@ -17,7 +17,7 @@ use storage::Weigh;
 /// A shorter string is as quickly written anew.
 const LONG: usize = 256;
 /// No entry begins while more bytes are to be digested. Each key counts as [`EACH`] more.
-const MOST: usize = 32 << 20;
+const MOST: usize = 64 << 20;
 const EACH: usize = 4 << 10;
 
 /// Keys that were patched since they were weighed: no part of the state.
@@ -44,6 +44,9 @@ impl Db {
         self.keep(key);
         let patched = self.table.change(key, |Kept { entry, .. }| {
             let Value::String(bytes) = &mut entry.value else { return None };
+            if entry.modified < cx.index {
+                self.work.copy(bytes); // It may be shared, and may be digested after this entry.
+            }
             change(Rc::make_mut(bytes));
             entry.modified = cx.index.max(entry.created);
             entry.version += 1;

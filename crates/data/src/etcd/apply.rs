@@ -99,6 +99,7 @@ impl Choosing<'_, '_> {
             let value = with_values.then(|| view.get(key)?.string().ok()).flatten();
             let long = (key.len() + value.map_or(0, |it| it.len())) / LONG;
             let cost = 1 + if view.edition().is_strict() { long } else { 0 };
+            view.work().elements(cost);
             self.keys = self.keys.checked_sub(cost).ok_or(Error::TOO_MANY)?;
         }
         Ok(())

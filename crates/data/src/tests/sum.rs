@@ -128,4 +128,6 @@ fn a_bit_of_a_long_string_is_set_in_its_place() {
             (db.entry(b"b").unwrap().string().unwrap().as_ptr(), db.work().done())
         });
     assert_eq!(places, [places[0]; 4]);
+    super::run(&mut db, super::at(1, 2), "SETBIT b 99999 0");
+    assert_eq!(db.work().done(), 2 * places[0].1, "each entry pays once");
 }
