@@ -7,11 +7,13 @@
 //!   never acknowledged: a crash came first, or too few replicas had it in time. From now on it counts as seen, and
 //!   it cannot turn up any more (`fence`). So a clock keeps one range for each replica, however often
 //!   replicas crash.
+//!
+//! Values that have **expired** go after any sweep: their dots go on standing, so no other owner need know.
 
-use crate::Leaderless;
 use crate::state::Timer;
 use crate::sweep::Whole;
 use crate::table::Place;
+use crate::{Leaderless, Record};
 use clock::{Dots, Hybrid};
 use protocol::{Effects, Mutant, Now};
 use stdx::Duration;
@@ -22,7 +24,7 @@ const KEYS: usize = 256;
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// Keys that are being looked through.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Cleaning {
     /// What all owners have seen.
     seen: Dots,
@@ -57,12 +59,20 @@ impl Leaderless {
         self.timers.set(Timer::Clean, Some(now.mono));
     }
 
+    /// A sweep has ended, whole or not.
+    pub(crate) fn free_expired(&mut self, now: Now) {
+        if self.cleaning.is_none() && self.table.overdue(now.wall).is_some() {
+            self.cleaning = Some(Cleaning::default());
+            self.timers.set(Timer::Clean, Some(now.mono));
+        }
+    }
+
     /// Looks at some more keys.
     pub(crate) fn go_on_cleaning(&mut self, now: Now) {
         assert!(self.cleaning.is_some(), "nothing to clean");
         for _ in 0..KEYS {
             let settled = self.settle_next();
-            let expired = self.trusts_clock && self.table.expire(now.wall);
+            let expired = self.trusts_clock && self.expire_next(now);
             let buried = self.bury_next();
             if !settled && !expired && !buried {
                 self.cleaning = None;
@@ -70,6 +80,15 @@ impl Leaderless {
             }
         }
         self.timers.set(Timer::Clean, Some(now.mono + PAUSE));
+    }
+
+    /// Frees the next value that has expired; false if there is none left. It takes no record: after a start the value
+    /// expires again, or is back if the clock was wrong.
+    fn expire_next(&mut self, now: Now) -> bool {
+        let Some(place) = self.table.expire(now.wall) else { return false };
+        let held = self.table.held(&place).expect("its tombstone stands");
+        self.log.shrink(held.at, &Record::Key { key: place.1, known: held.known.clone() });
+        true
     }
 
     /// Looks at the next key that had seen more than the clock; false if there is none left.
@@ -88,6 +107,9 @@ impl Leaderless {
             return false;
         }
         let Some(Cleaning { seen, horizon, last, .. }) = &mut self.cleaning else { return false };
+        if seen.is_empty() {
+            return false; // None can go, and while an owner is away they are many.
+        }
         let Some(place) = self.table.next_grave(last.as_ref()) else { return false };
         // Where the latest wins, a tombstone goes on beating what is older until nothing older can come.
         let mut before = self.config.latest_wins.then_some(*horizon);

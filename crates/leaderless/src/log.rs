@@ -96,6 +96,16 @@ impl Log {
         }
     }
 
+    /// Of the record there only so much is needed any more.
+    pub(crate) fn shrink(&mut self, at: Option<Position>, rest: &Record) {
+        if let Some((_, span)) = at.and_then(|at| self.newest.get_mut(&at)) {
+            let bytes = size(rest);
+            assert!(bytes <= span.bytes, "a key has grown without a record");
+            self.live -= span.bytes - bytes;
+            span.bytes = bytes;
+        }
+    }
+
     /// The key whose newest record stands there is kept no more: that it is absent rests on this one.
     pub(crate) fn dropped(&mut self, at: Option<Position>) {
         self.forget(at);

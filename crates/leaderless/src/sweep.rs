@@ -242,6 +242,7 @@ impl Leaderless {
                 self.clean(now, before, out);
             }
         }
+        self.free_expired(now);
         if self.sweep.insists() {
             return self.be_patient(now);
         }

@@ -168,19 +168,22 @@ impl Table {
         done.then_some(place)
     }
 
-    /// What expired long ago becomes a tombstone, with the same dot. At most one key.
-    pub(crate) fn expire(&mut self, now: WallClock) -> bool {
-        let Some((at, place)) = self.due.first().cloned() else { return false };
+    /// A key of which something expired long ago, and when.
+    pub(crate) fn overdue(&self, now: WallClock) -> Option<&(WallClock, Place)> {
         let margin = u64::try_from(MARGIN.as_micros()).expect("a minute");
-        if at.0.saturating_add(margin) > now.0 {
-            return false;
-        }
+        self.due.first().filter(|(at, _)| at.0.saturating_add(margin) <= now.0)
+    }
+
+    /// That becomes a tombstone, with the same dot. At most one key.
+    pub(crate) fn expire(&mut self, now: WallClock) -> Option<Place> {
+        let (at, place) = self.overdue(now)?.clone();
         let mut known = self.keys.get(&place).expect("it is kept").known.clone();
         for version in known.standing.values_mut().filter(|v| v.expires.is_some_and(|e| e <= at)) {
             (version.value, version.expires) = (None, None);
         }
-        self.put(&place, &known);
-        true
+        let before = self.put(&place, &known);
+        assert_eq!(sum(&before), sum(&known), "trees would differ by what each clock shows");
+        Some(place)
     }
 
     /// The next key after `last` of which a tombstone stands.

@@ -1,5 +1,6 @@
 //! Scripts (testdata), bytes (golden), small rules (units), and random worlds in which each planted bug is found.
 
+mod away;
 mod explosion;
 mod far;
 #[path = "../../sim/tests/shared/golden.rs"]
