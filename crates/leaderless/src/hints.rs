@@ -11,19 +11,26 @@ use crate::state::Timer;
 use crate::step::Handled;
 use crate::table::Place;
 use crate::{Ignored, Known, Leaderless, Message, Record};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use clock::Dots;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Now, Position};
 
 /// So many hints are offered at once.
 const OFFERS: usize = 64;
+/// What a hint counts as beside its key, and each version beside its value.
+const FRAME: usize = 128;
+/// So many ranges name the writes of one hint exactly.
+const EXACT: usize = 16;
+/// What all hints have met has a range for each [`FRAME`] that is counted, and so many more, at most.
+const SPARE: usize = 1024;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Hint {
     pub(crate) known: Known,
-    /// The writes of it that were taken in, in this life.
-    met: Dots,
+    /// The writes of it that were taken in, in this life; if they are many, all between them as well. It is only ever
+    /// taken out of [`Hints::met`], where too little makes a session wait and too much would remove a value.
+    pub(crate) met: Dots,
     /// Who has yet to be told.
     pub(crate) owed: NodeSet,
     /// When the first of it was taken in, in this life.
@@ -57,9 +64,18 @@ pub(crate) struct Hints {
 }
 
 fn bytes(place: &Place, known: &Known) -> usize {
-    const FRAME: usize = 128;
     let values = known.standing.values().map(|v| FRAME + v.value.as_ref().map_or(0, |v| v.len()));
     FRAME + place.1.len() + values.sum::<usize>()
+}
+
+/// One range a node, from its first dot to its last.
+fn hull(dots: &Dots) -> Dots {
+    let (mut hull, mut firsts) = (Dots::default(), BTreeMap::new());
+    for (node, first, last) in dots.ranges() {
+        hull.fill(node, *firsts.entry(node).or_insert(first), last);
+    }
+    assert!(hull.covers(dots), "a write would count as met when its hint is gone");
+    hull
 }
 
 impl Hints {
@@ -87,13 +103,24 @@ impl Hints {
         let old = self.keys.get(place);
         let (since, at) = old.map_or((now, None), |old| (old.since, old.at));
         let mut met = old.map(|old| old.met.clone()).unwrap_or_default();
-        known.standing.keys().for_each(|dot| met.insert(*dot));
-        self.met.merge(&met);
+        for dot in known.standing.keys() {
+            met.insert(*dot);
+            self.met.insert(*dot);
+        }
+        if met.ranges().count() > EXACT {
+            met = hull(&met);
+        }
         self.changes += 1;
         let (bytes, changes) = (bytes(place, &known), self.changes);
         let hint = Hint { known, met, owed, since, at, changes, bytes };
         self.bytes += hint.bytes;
         self.bytes -= self.keys.insert(place.clone(), hint).map_or(0, |old| old.bytes);
+        if self.met.ranges().count() > SPARE + self.bytes / FRAME {
+            // Where several take turns to stand in, it has gaps without end. What stands is left, in order.
+            let standing = self.keys.values().flat_map(|hint| hint.known.standing.keys());
+            self.met = standing.copied().collect::<BTreeSet<_>>().into_iter().collect();
+            assert!(self.met.ranges().count() < self.bytes / FRAME, "more stands than is counted");
+        }
     }
 
     fn remove(&mut self, place: &Place) -> Option<Position> {

@@ -6,6 +6,7 @@ mod far;
 #[path = "../../sim/tests/shared/golden.rs"]
 mod golden;
 mod hinted;
+mod hot_hints;
 mod language;
 mod limits;
 mod moving;
