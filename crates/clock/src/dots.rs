@@ -42,7 +42,8 @@ impl Dots {
         self.holds((node, count, count))
     }
 
-    fn holds(&self, (node, first, last): Range) -> bool {
+    /// Whether all of a node's dots from the first to the last are in it.
+    pub fn holds(&self, (node, first, last): Range) -> bool {
         let at = self.0.partition_point(|(n, _, end)| (*n, *end) < (node, first));
         self.0.get(at).is_some_and(|(n, start, end)| *n == node && *start <= first && last <= *end)
     }
@@ -112,6 +113,14 @@ impl Dots {
         let mut only_here = self.clone();
         only_here.subtract(other);
         self.subtract(&only_here);
+    }
+
+    /// First and last number of the range that `dot` is in, if any, and of all later ones of its node.
+    pub fn onwards(&self, Dot { node, count }: Dot) -> impl Iterator<Item = (u64, u64)> + '_ {
+        let at = self.0.partition_point(|(n, _, end)| (*n, *end) < (node, count));
+        self.0[at..]
+            .iter()
+            .map_while(move |(n, first, last)| (*n == node).then_some((*first, *last)))
     }
 
     /// Node, first and last number of each range, in ascending order.

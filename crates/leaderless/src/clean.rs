@@ -44,13 +44,13 @@ impl Leaderless {
 
     /// Two whole sweeps have passed.
     pub(crate) fn clean(&mut self, now: Now, before: Whole, out: &mut Effects<Leaderless>) {
-        let mut closed = self.table.clock.clone();
+        let mut closed = self.table.clock.all().clone();
         for (id, settled) in before.settled {
             closed.fill(id, 0, settled);
         }
-        assert!(closed.covers(&self.table.clock), "a clock forgets");
-        if closed != self.table.clock {
-            self.table.clock = closed;
+        assert!(closed.covers(self.table.clock.all()), "a clock forgets");
+        if closed != *self.table.clock.all() {
+            self.table.clock.merge(&closed);
             self.write_clock(out);
         }
         let (seen, horizon) = (before.seen.unwrap_or_default(), before.horizon.unwrap_or_default());
@@ -114,7 +114,7 @@ impl Leaderless {
         // Where the latest wins, a tombstone goes on beating what is older until nothing older can come.
         let mut before = self.config.latest_wins.then_some(*horizon);
         if self.config.planted.is(Mutant::BuryEarly) {
-            *seen = self.table.clock.clone();
+            *seen = self.table.clock.all().clone();
             before = before.map(|_| self.stamp);
         }
         self.table.bury(&place, seen, before);

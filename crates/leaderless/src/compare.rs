@@ -124,7 +124,7 @@ impl Leaderless {
         }
         let tree = &self.table.tree;
         let sums = (tree.sum(part) != sum).then(|| tree.within(part).collect());
-        let (clock, (settled, horizon)) = (self.table.clock.clone(), self.outlook());
+        let (clock, (settled, horizon)) = (self.table.clock.all().clone(), self.outlook());
         out.send(from, Message::Compared { ticket, clock, settled, horizon, sums });
         Ok(())
     }
@@ -197,7 +197,8 @@ impl Leaderless {
         assert!(first <= last, "an answer that ends before it begins");
         let gone = have.range(first..=last).map(|(hash, _)| *hash);
         let gone = gone.filter(|hash| !here.contains_key(hash)).collect();
-        let clock = self.table.clock.clone();
+        let clock = &self.table.clock;
+        let clock = clock.brief(self.config.spare_ranges).unwrap_or(clock.all()).clone();
         out.send(from, Message::Fetched { ticket, last, clock, keys, gone });
         Ok(())
     }
@@ -223,7 +224,7 @@ impl Leaderless {
         let pause = self.config.takes(bytes);
         self.sweep.comparison.as_mut().expect("just seen").pause = pause;
         let mut ahead = clock.clone();
-        ahead.shed(&self.table.clock);
+        ahead.shed(self.table.clock.all());
         for (key, known) in keys {
             self.hear_of(now, &known);
             self.take_over(now, (&place(&key), known), (&clock, &ahead), out);
@@ -270,8 +271,9 @@ impl Leaderless {
         let comparison = self.sweep.comparison.as_ref().expect("it was just answered");
         let (theirs, ..) = comparison.said.as_ref().expect("every comparison begins with sums");
         now.mono.since(comparison.begun) > self.config.patience
-            && (self.table.clock.covers(theirs) || self.config.planted.is(Mutant::CompareHalfway))
-            && !theirs.covers(&self.table.clock)
+            && (self.table.clock.all().covers(theirs)
+                || self.config.planted.is(Mutant::CompareHalfway))
+            && !theirs.covers(self.table.clock.all())
     }
 
     /// Goes on, or takes over the other's clock; true if that was all.
@@ -281,7 +283,7 @@ impl Leaderless {
         let next = comparison.rest.pop();
         if next.is_none() || early {
             let (clock, ..) = comparison.said.as_ref().expect("every comparison begins with sums");
-            if !self.table.clock.covers(clock) {
+            if !self.table.clock.all().covers(clock) {
                 self.table.clock.merge(clock);
                 self.write_clock(out);
             }

@@ -49,6 +49,8 @@ pub struct Config {
     pub fetch_rate: u64,
     /// The log may outweigh what it keeps by so much, beyond its double.
     pub spare_log: u64,
+    /// With a key goes all of the clock, as long as that takes at most so many ranges more than are needed (`seen`).
+    pub spare_ranges: usize,
     /// How far a stamp may be ahead of the clock here to be believed.
     pub max_ahead: Duration,
     /// A named bug, for tests.
@@ -79,6 +81,7 @@ impl Config {
             chunk_bytes: 256 << 10,
             fetch_rate: 0,
             spare_log: 16 << 20,
+            spare_ranges: 16,
             max_ahead: Duration::from_millis(500),
             planted: Planted::NONE,
         }

@@ -10,7 +10,7 @@ impl Leaderless {
         // Dots and clocks hold ids as well: a renaming would have to reach into all of them, so states that differ by
         // names only are told apart where there is any write.
         names.of(self.config.id).hash(into);
-        into.write(&wire::encode(&self.table.clock));
+        into.write(&wire::encode(self.table.clock.all()));
         for (key, known) in self.keys() {
             into.write(key);
             into.write(&wire::encode(known));

@@ -38,7 +38,7 @@ impl Leaderless {
             );
             let mut all = Dots::default();
             all.fill(*id, 0, *upto);
-            if !self.table.clock.covers(&all) {
+            if !self.table.clock.all().covers(&all) {
                 settled.merge(&all);
             }
         }

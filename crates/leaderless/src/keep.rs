@@ -64,7 +64,7 @@ impl Leaderless {
 
     /// Persists the clock.
     pub(crate) fn write_clock(&mut self, out: &mut Effects<Leaderless>) {
-        let (seen, given) = (self.table.clock.clone(), self.counter.written);
+        let (seen, given) = (self.table.clock.all().clone(), self.counter.written);
         let record = Record::Clock { seen, given, fenced: self.fenced.clone() };
         self.log.wrote(out.reached(), None, &record);
         out.persist(record);

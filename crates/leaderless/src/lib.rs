@@ -17,6 +17,7 @@
 //! | | tombstones and gaps in clocks: what may be forgotten, and when | `clean` |
 //! | | writes that come too late | `fence` |
 //! | | what an owner knows of its keys, with one clock for all | `table`, `keep` |
+//! | | which part of a clock in pieces goes with one key | `seen` |
 //! | | where the latest wins: what has lost | `beaten` |
 //! | | keys get other owners | `members` |
 //! | | some keys go to another partition | `slice` |
@@ -62,6 +63,7 @@ mod operation;
 mod read;
 mod recover;
 mod repair;
+mod seen;
 mod session;
 mod slice;
 mod state;

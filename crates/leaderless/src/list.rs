@@ -100,7 +100,7 @@ impl Leaderless {
             keys.push((key.clone(), outline(&held.known)));
         }
         assert!(first <= last, "a list that ends before it begins");
-        Message::Listed { ticket, last, clock: self.table.clock.clone(), keys }
+        Message::Listed { ticket, last, clock: self.table.clock.all().clone(), keys }
     }
 
     /// Another replica wants to know.

@@ -40,7 +40,7 @@ impl Leaderless {
 
     /// Whether this replica was an owner, and is needed still.
     pub(crate) fn is_retired(&self) -> bool {
-        !self.config.owns() && !self.table.clock.is_empty()
+        !self.config.owns() && !self.table.clock.all().is_empty()
     }
 
     /// Nodes have come or gone, or keys have other owners. A sweep that is under way has asked others than these, and
@@ -91,7 +91,7 @@ impl Leaderless {
         self.sweep.ticket = ticket;
         self.met = Default::default();
         for owner in self.config.owners.iter() {
-            let clock = self.table.clock.clone();
+            let clock = self.table.clock.all().clone();
             out.send(owner, Message::Leave { ticket, clock });
         }
         self.sweep_on(now);
@@ -108,7 +108,7 @@ impl Leaderless {
         if !self.config.owners.contains(self.config.id) || self.config.keeps(from) {
             return Err(Ignored::NotAnOwner);
         }
-        if self.table.clock.covers(clock) || self.config.planted.is(Mutant::LeaveUnheard) {
+        if self.table.clock.all().covers(clock) || self.config.planted.is(Mutant::LeaveUnheard) {
             out.send(from, Message::Left { ticket });
         } else {
             self.guests.insert(from);

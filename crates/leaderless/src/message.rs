@@ -140,7 +140,7 @@ pub enum Message {
         ticket: u64,
         /// Up to which hash it goes: the rest would have made it too long.
         last: u64,
-        /// All writes that the answering owner has seen, of any key: for each key here this is known beside what is
+        /// The clock of the answering owner, or its brief (`seen`): for each key here this is known beside what is
         /// said of it.
         clock: Dots,
         /// Where more or other things are known.
@@ -187,7 +187,7 @@ pub enum Message {
     },
 }
 
-/// About the bytes of a range of dots. A write carries the clock of its replica, with all its gaps.
+/// About the bytes of a range of dots. A write carries the clock of its replica, or its brief (`seen`).
 pub(crate) const RANGE: usize = 8;
 
 /// Of a key and the values that stand.
@@ -356,7 +356,7 @@ pub enum Output {
         dot: Dot,
         /// How many values it replaced, as far as the coordinator knew.
         replaced: usize,
-        /// All that its coordinator had seen, the write included.
+        /// What its coordinator had seen: of this key all, the write included.
         seen: Dots,
         /// Who has it.
         holders: NodeSet,

@@ -11,6 +11,9 @@ use clock::Dots;
 use protocol::{Effects, Mutant, NodeId, Now};
 use stdx::{Bytes, Duration};
 
+/// So many questions are remembered, and then none: whoever is forgotten asks once more.
+const BRIEFED: usize = 1 << 16;
+
 impl Leaderless {
     /// The host wants to read.
     pub(crate) fn on_read(
@@ -80,9 +83,9 @@ impl Leaderless {
         }
     }
 
-    /// What this replica knows of a key: as an owner, and for owners.
-    pub(crate) fn known(&self, place: &Place) -> Known {
-        let mut known = self.table.whole(place);
+    /// What this replica knows of a key: as an owner ([`crate::table::Table::whole`]), and for owners.
+    pub(crate) fn known(&self, place: &Place, spare: usize, wanted: &Dots) -> Known {
+        let mut known = self.table.whole(place, spare, wanted);
         if self.hints.is_kept(place) {
             known.merge(&self.hints.known(place));
         }
@@ -94,7 +97,7 @@ impl Leaderless {
 
     /// Another replica asks.
     pub(crate) fn on_asked(
-        &self,
+        &mut self,
         now: Now,
         from: NodeId,
         (ticket, key, alone): (u64, &Bytes, bool),
@@ -107,9 +110,30 @@ impl Leaderless {
         Ok(())
     }
 
+    /// What a question is answered with. It does not say what its session has met of other keys, and that may be in no
+    /// brief. But then it is asked again, and gets all of the clock.
+    fn known_for(&mut self, (asker, ticket): (NodeId, u64), place: &Place) -> Known {
+        let (mut spare, mut floor) = (self.config.spare_ranges, Dots::default());
+        let is_in_pieces = self.table.clock.brief(spare).is_some();
+        if !is_in_pieces || self.briefed.len() == BRIEFED {
+            self.briefed.clear();
+        }
+        if is_in_pieces && !self.briefed.insert((asker, ticket)) {
+            spare = usize::MAX;
+        }
+        assert!(self.briefed.len() <= BRIEFED, "more is remembered than there is room for");
+        if is_in_pieces
+            && asker == self.config.id
+            && let Some(Task::Gather { then, .. }) = self.operations.get(&ticket).map(|it| &it.task)
+        {
+            floor = then.floor();
+        }
+        self.known(place, spare, &floor)
+    }
+
     /// Says what it knows of a key, once that is durable.
     fn answer(
-        &self,
+        &mut self,
         now: Now,
         to: NodeId,
         (ticket, place, alone): (u64, &Place, bool),
@@ -118,7 +142,8 @@ impl Leaderless {
         assert!(self.log.end() <= out.reached(), "a record that was not persisted");
         let is_durable =
             self.log.end() <= out.durable() || alone && self.records_end(place) <= out.durable();
-        let answer = Message::Answer { ticket, known: self.known(place), ages: self.ages(now) };
+        let known = self.known_for((to, ticket), place);
+        let answer = Message::Answer { ticket, known, ages: self.ages(now) };
         if is_durable || self.config.planted.is(Mutant::AnswerBeforeSync) {
             // Early: a crash takes nothing away that it rests on.
             out.send_early(to, answer);
@@ -166,7 +191,12 @@ impl Leaderless {
             }
             Then::Write(wish) => {
                 self.repair(now, (&place, 0), (&heard, &all), out);
-                all.merge(&self.known(&place));
+                // What hints have met is in pieces while they go home, and adds nothing to the hint of this key.
+                let spare = self.config.spare_ranges;
+                all.merge(&self.table.whole(&place, spare, &Dots::default()));
+                if !self.config.owns() && self.hints.met.ranges().count() <= spare {
+                    all.seen.merge(&self.hints.met);
+                }
                 self.write(now, (context, place), wish, &all, out);
             }
         }

@@ -104,14 +104,14 @@ impl Leaderless {
             return Err(Ignored::NotAnOwner);
         }
         let earlier = imported(0, mark(attempt).count);
-        if !self.table.clock.covers(&earlier) {
+        if !self.table.clock.all().covers(&earlier) {
             self.table.clock.merge(&earlier);
             self.write_clock(out);
         }
-        let mut nothing = Known { seen: self.table.clock.clone(), ..Known::default() };
+        let mut nothing = Known { seen: self.table.clock.all().clone(), ..Known::default() };
         nothing.seen.subtract(&imported(mark(attempt).count, u64::MAX));
         assert!(
-            self.table.clock.contains(mark(attempt)),
+            self.table.clock.all().contains(mark(attempt)),
             "sessions would wait for the mark for ever"
         );
         for place in keys.iter().map(place) {

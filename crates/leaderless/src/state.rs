@@ -33,6 +33,8 @@ pub struct Leaderless {
     pub(crate) hints: Hints,
     /// What is coordinated here, by ticket.
     pub(crate) operations: Pending<Operation>,
+    /// Questions that were answered without all of the clock: who asked, and the ticket.
+    pub(crate) briefed: BTreeSet<(NodeId, u64)>,
     /// Replicas that were asked something, did not answer in time, and have not been heard since.
     pub(crate) silent: BTreeSet<NodeId>,
     pub(crate) patience: Patience,
@@ -111,6 +113,7 @@ impl Leaderless {
             quarantine: Quarantine::default(),
             hints: Hints::default(),
             operations: Pending::default(),
+            briefed: BTreeSet::new(),
             silent: BTreeSet::new(),
             patience: Patience::new(config.patience, config.give_up),
             timers: Timers::default(),
@@ -151,7 +154,7 @@ impl Leaderless {
 
     /// What this replica knows of a key, as an owner or for owners.
     pub fn look(&self, key: &Bytes) -> Known {
-        self.known(&place(key))
+        self.known(&place(key), usize::MAX, &Dots::default())
     }
 
     /// All keys and what stands of them, with what each has seen beyond the clock.
@@ -161,7 +164,7 @@ impl Leaderless {
 
     /// All writes that an owner has seen.
     pub fn clock(&self) -> &Dots {
-        &self.table.clock
+        self.table.clock.all()
     }
 
     /// For some moments after an acknowledgement: how likely `answers` owners, chosen by chance, all lack the write;

@@ -236,7 +236,7 @@ impl Leaderless {
         let quiet = found.is_some() && !self.sweep.news && self.table.graves() == 0;
         if let Some(mut found) = found {
             let outlook = self.outlook();
-            found.hear(self.config.id, outlook, Some(&self.table.clock));
+            found.hear(self.config.id, outlook, Some(self.table.clock.all()));
             let before = self.sweep.last.replace(found);
             if let Some(before) = before {
                 self.clean(now, before, out);

@@ -4,10 +4,11 @@
 //! beyond the clock, which is nothing as soon as the clock has caught up; and a key of which nothing stands need not be
 //! kept at all (Gonçalves et al., *DottedDB*, 2017). A write that comes late is recognised by the clock alone.
 
+use crate::seen::Seen;
 use crate::tree::{Tree, weight};
 use crate::{Known, Version};
 use alloc::collections::{BTreeMap, BTreeSet};
-use clock::{Dots, Hybrid};
+use clock::{Dot, Dots, Hybrid};
 use core::ops::Bound;
 use protocol::Position;
 use stdx::{Bytes, Digest, Duration, WallClock};
@@ -35,7 +36,7 @@ pub(crate) struct Held {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Table {
     keys: BTreeMap<Place, Held>,
-    pub(crate) clock: Dots,
+    pub(crate) clock: Seen,
     pub(crate) tree: Tree,
     /// Those that have seen what the clock has not.
     unsettled: BTreeSet<Place>,
@@ -73,10 +74,18 @@ impl Table {
         self.keys.get(place)
     }
 
-    /// All that is known of a key.
-    pub(crate) fn whole(&self, place: &Place) -> Known {
+    /// All that is known of a key. Of the writes of other keys, where they take more than `spare` ranges, some only:
+    /// among them the ranges of `wanted` that were seen.
+    pub(crate) fn whole(&self, place: &Place, spare: usize, wanted: &Dots) -> Known {
         let mut known = self.keys.get(place).map(|held| held.known.clone()).unwrap_or_default();
-        known.seen.merge(&self.clock);
+        let Some(brief) = self.clock.brief(spare) else {
+            known.seen.merge(self.clock.all());
+            return known;
+        };
+        known.seen.merge(brief);
+        known.standing.keys().for_each(|dot| known.seen.insert(*dot));
+        let seen = wanted.ranges().filter(|range| self.clock.all().holds(*range));
+        seen.for_each(|(node, first, last)| known.seen.fill(node, first, last));
         known
     }
 
@@ -98,10 +107,10 @@ impl Table {
         let nothing = Known::default();
         let before = self.keys.get(place).map_or(&nothing, |held| &held.known);
         let mut after = before.clone();
-        after.merge_knowing(&self.clock, other);
+        after.merge_knowing(self.clock.all(), other);
         see(&mut self.clock, &mut after);
         let stands = |dot| after.standing.contains_key(dot) || after.seen.contains(*dot);
-        let heard = other.standing.keys().all(|dot| stands(dot) || self.clock.contains(*dot));
+        let heard = other.standing.keys().all(|dot| stands(dot) || self.clock.all().contains(*dot));
         assert!(heard, "a write was told, and is neither here nor replaced");
         (after != *before).then(|| (self.put(place, &after), after))
     }
@@ -127,9 +136,14 @@ impl Table {
 
     /// Sets what is kept with a key; what was before.
     fn put(&mut self, place: &Place, known: &Known) -> Known {
-        let seen = known.standing.keys().all(|dot| self.clock.contains(*dot));
+        let seen = known.standing.keys().all(|dot| self.clock.all().contains(*dot));
         assert!(seen, "it stands, and the clock has not seen it");
         let held = self.keys.entry(place.clone()).or_default();
+        let is_named = |dot: &Dot| known.standing.contains_key(dot) || known.seen.contains(*dot);
+        let fallen = held.known.standing.keys().copied().filter(|dot| !is_named(dot));
+        fallen.for_each(|dot| self.clock.inherit((dot.node, dot.count, dot.count)));
+        let shed = held.known.seen.ranges().filter(|range| !known.seen.holds(*range));
+        shed.for_each(|range| self.clock.inherit(range));
         self.tree.change(place.0, sum(&held.known), sum(known));
         for expires in held.known.standing.values().filter_map(|version| version.expires) {
             self.due.remove(&(expires, place.clone()));
@@ -160,7 +174,7 @@ impl Table {
         let place = next.or_else(|| self.unsettled.first())?.clone();
         self.settled = Some(place.clone());
         let mut known = self.keys.get(&place).expect("it is kept").known.clone();
-        known.seen.shed(&self.clock);
+        known.seen.shed(self.clock.all());
         let done = known.seen.is_empty();
         if done {
             self.put(&place, &known);
@@ -236,13 +250,13 @@ impl Table {
 }
 
 /// What stands is seen, by all keys together.
-fn see(clock: &mut Dots, known: &mut Known) {
-    known.standing.keys().for_each(|dot| clock.insert(*dot));
-    if !clock.covers(&known.seen) {
+fn see(clock: &mut Seen, known: &mut Known) {
+    known.standing.keys().for_each(|dot| clock.stands(*dot));
+    if !clock.all().covers(&known.seen) {
         known.seen.subtract(&known.standing.keys().copied().collect());
     }
     // Keys are fetched by their hashes, so a clock that catches up has about as many gaps as there are keys.
-    known.seen.shed(clock);
+    known.seen.shed(clock.all());
 }
 
 fn note(list: &mut BTreeSet<Place>, place: &Place, is: bool) {

@@ -11,6 +11,7 @@ mod language;
 mod limits;
 mod moving;
 mod mutants;
+mod pieces;
 mod samples;
 #[path = "../../sim/tests/shared/scripts.rs"]
 mod scripts;

@@ -52,8 +52,9 @@ impl Leaderless {
         out: &mut Effects<Leaderless>,
     ) -> Handled {
         let place = place(key);
-        let known = self.table.whole(&place);
-        if self.is_owner() && known.seen.covers(&wish.floor()) {
+        let floor = wish.floor();
+        let known = self.table.whole(&place, self.config.spare_ranges, &floor);
+        if self.is_owner() && known.seen.covers(&floor) {
             self.write(now, (context, place), wish, &known, out);
         } else {
             self.gather(now, (context, place, 1), Then::Write(wish), out);

@@ -141,7 +141,7 @@ fn what_no_clock_shows_is_found_amid_writes() {
             (0..).find(|nth| crate::hash(&key(u64::MAX - nth)) >> 56 == part).expect("some key");
         let mut far = Far::new(150, Planted::NONE);
         let (dot, key) = (clock::Dot { node: NodeId(9), count: 1 }, key(u64::MAX - nth));
-        far.cores[1].table.clock.insert(dot);
+        far.cores[1].table.clock.merge(&[dot].into_iter().collect());
         let (_, version) = super::limits::known(1).standing.pop_last().expect("one");
         let known = crate::Known::write(dot, version, &Default::default());
         let message =

@@ -26,6 +26,7 @@ pub(super) struct Seen {
     pub released: u64,
     pub tombstones: u64,
     pub moves: u64,
+    pub briefs: u64,
 }
 
 /// How one seed's world is: parts in a thousand.
@@ -182,6 +183,8 @@ impl Trial {
             hint_age: Duration::from_secs(2),
             chunk_bytes: chunk,
             spare_log,
+            // Some tell all of their clocks, as older releases do.
+            spare_ranges: if (seed + id.0).is_multiple_of(5) { usize::MAX } else { 0 },
             planted,
             ..Catalog::configure(&heard, id)
         };
@@ -212,9 +215,27 @@ impl Trial {
         for _ in 0..steps {
             self.act();
             self.judge();
+            self.briefs_say_all();
         }
         self.heal();
         self.seen
+    }
+
+    /// Of its own writes a key says with the brief what it says with the clock.
+    fn briefs_say_all(&mut self) {
+        let cores = self.nodes.iter().filter_map(|id| self.world.core(*id));
+        for table in cores.map(|core| &core.table) {
+            let Some(brief) = table.clock.brief(0) else { continue };
+            assert!(table.clock.all().covers(brief), "a brief says more than its clock");
+            self.seen.briefs += 1;
+            for write in self.truth.writes.values() {
+                let Some((dot, _)) = write.dot else { continue };
+                if table.clock.all().contains(dot) && !brief.contains(dot) {
+                    let known = table.whole(&crate::table::place(&write.key), 0, &Dots::default());
+                    assert!(known.seen.contains(dot), "{dot:?} was seen, and is not told");
+                }
+            }
+        }
     }
 
     fn act(&mut self) {
@@ -597,7 +618,9 @@ fn random_worlds_lose_nothing_and_converge() {
         sum.released += seen.released;
         sum.tombstones += seen.tombstones;
         sum.moves += seen.moves;
+        sum.briefs += seen.briefs;
     }
+    assert!(sum.briefs > 1000, "{sum:?}");
     assert!(sum.written > 3000 && sum.read > 3000 && sum.failed > 100, "{sum:?}");
     assert!(sum.siblings > 300 && sum.hints > 300 && sum.repairs > 300, "{sum:?}");
     assert!(sum.lost_records > 50 && sum.restarts > 100, "{sum:?}");
