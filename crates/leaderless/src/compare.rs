@@ -283,6 +283,7 @@ impl Leaderless {
         let next = comparison.rest.pop();
         if next.is_none() || early {
             let (clock, ..) = comparison.said.as_ref().expect("every comparison begins with sums");
+            self.table.clock.caught_up(clock);
             if !self.table.clock.all().covers(clock) {
                 self.table.clock.merge(clock);
                 self.write_clock(out);

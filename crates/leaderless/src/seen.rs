@@ -13,6 +13,9 @@
 use clock::{Dot, Dots};
 use protocol::NodeId;
 
+/// A clock of more ranges is taken to be catching up; fewer come of crashes, and stay while a node is away.
+const FEW: usize = 256;
+
 /// What an owner has seen of all its keys together.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
@@ -53,6 +56,13 @@ impl Seen {
         self.all.merge(&new);
         new.ranges().for_each(|range| self.inherit(range));
         assert!(self.brief.covers(&new), "seen, and no key would say so");
+    }
+
+    /// It has caught up with this clock. Sessions that read here are shortened only by what is in the brief.
+    pub(crate) fn caught_up(&mut self, other: &Dots) {
+        if other.ranges().count() <= FEW {
+            other.ranges().for_each(|range| self.inherit(range));
+        }
     }
 
     /// No key names these any more. At a start the clock may have only some of them yet: the log's beginning is gone.

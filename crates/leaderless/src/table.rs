@@ -75,7 +75,7 @@ impl Table {
     }
 
     /// All that is known of a key. Of the writes of other keys, where they take more than `spare` ranges, some only:
-    /// among them the ranges of `wanted` that were seen.
+    /// among them those that enclose one of `wanted`, by which a session is shortened.
     pub(crate) fn whole(&self, place: &Place, spare: usize, wanted: &Dots) -> Known {
         let mut known = self.keys.get(place).map(|held| held.known.clone()).unwrap_or_default();
         let Some(brief) = self.clock.brief(spare) else {
@@ -85,7 +85,10 @@ impl Table {
         known.seen.merge(brief);
         known.standing.keys().for_each(|dot| known.seen.insert(*dot));
         let seen = wanted.ranges().filter(|range| self.clock.all().holds(*range));
-        seen.for_each(|(node, first, last)| known.seen.fill(node, first, last));
+        for (node, count, _) in seen {
+            let (first, last) = self.clock.all().onwards(Dot { node, count }).next().expect("held");
+            known.seen.fill(node, first, last);
+        }
         known
     }
 

@@ -133,3 +133,23 @@ fn a_key_says_of_its_writes_with_the_brief_what_it_says_with_the_clock() {
         }
     }
 }
+
+/// The writes that only 3 has leave 40 gaps, which stay while it is away.
+#[test]
+fn a_session_is_as_short_as_the_clock_of_one_that_has_caught_up() {
+    let mut cluster = Cluster::new(3, 1);
+    cluster.cores.iter_mut().for_each(|it| it.config.sloppy = false);
+    for first in (0..2_000).step_by(50) {
+        cluster.away = std::vec![1, 2];
+        cluster.fill(3, first..first + 1, 1);
+        cluster.away = std::vec![2];
+        cluster.fill(3, first + 1..first + 50, 2);
+    }
+    cluster.away = std::vec![3];
+    assert!(cluster.until(&[2], |it| it.core(2).has_met(NodeId(1))));
+    assert_eq!(cluster.core(2).clock().ranges().count(), 40);
+    assert!(cluster.core(2).table.clock.brief(0).is_none(), "others' sessions hear only the brief");
+    let session = &mut Session::default();
+    (1..2_000).step_by(2).for_each(|nth| _ = cluster.read(2, nth, session));
+    assert!(session.ranges() < 100, "{} ranges", session.ranges());
+}

@@ -260,6 +260,8 @@ impl Node {
             chunk_bytes: self.config.chunk_bytes,
             fetch_rate: self.config.transfer_rate,
             spare_log: self.config.snapshot_bytes,
+            // A 1,024th of a chunk, at 16 bytes each: simulated nodes, whose chunks are small, always send briefs.
+            spare_ranges: self.config.chunk_bytes >> 14,
             // Two clocks that are right differ by no more.
             max_ahead: now.wall_error * 2,
             planted: self.config.planted,
