@@ -17,6 +17,7 @@ use wire::{Wire, WireError};
 mod check;
 mod digest;
 mod edit;
+mod expiries;
 mod flushed;
 mod growth;
 mod patch;
@@ -55,7 +56,7 @@ impl Weigh for Entry {
 pub struct Db {
     pub(crate) table: Store,
     /// When, and which key: exactly the entries that have an expiry.
-    pub(crate) expiries: BTreeSet<(u64, Bytes)>,
+    pub(crate) expiries: expiries::Expiries,
     /// The keys that are asked for by ranges ([`Db::is_ordered`]).
     pub(crate) ordered: BTreeSet<Bytes>,
     /// How many keys were removed so far, by whatever, per bucket of their hash: what WATCH of an absent key
@@ -119,7 +120,7 @@ impl Db {
         Db {
             sizes: Sizes::new(table.misses()),
             table,
-            expiries: BTreeSet::new(),
+            expiries: expiries::Expiries::default(),
             ordered: BTreeSet::new(),
             removals: Vec::new(),
             sum: Sum::default(),
@@ -167,7 +168,12 @@ impl Db {
 
     /// About how many bytes of entries are in memory.
     pub fn in_memory(&self) -> u64 {
-        self.table.in_memory(self.expiries.len())
+        self.table.in_memory() + self.expiry_bytes()
+    }
+
+    /// So many of them are the index of expiries, which a table on disk cannot give back.
+    pub fn expiry_bytes(&self) -> u64 {
+        self.expiries.bytes() as u64
     }
 
     /// From now on, or no more, it is noted what happens to keys ([`Db::take_events`]).
@@ -298,11 +304,7 @@ impl Db {
     pub fn expire_due(&mut self, now_ms: u64, limit: usize) -> usize {
         self.remains.free();
         for removed in 0..limit {
-            match self.expiries.first() {
-                Some((at, _)) if *at <= now_ms => {}
-                _ => return removed,
-            }
-            let (_, key) = self.expiries.pop_first().expect("just seen");
+            let Some(key) = self.expiries.pop_due(now_ms) else { return removed };
             self.keep(&key);
             self.note(&key, Change::Expired);
             if let Some(old) = self.table.remove(&key) {
@@ -377,10 +379,11 @@ impl Db {
 
     /// The expiry of `key` has changed.
     fn index(&mut self, key: &[u8], before: Option<u64>, after: Option<u64>) {
-        self.expiries.extend(after.map(|at| (at, Bytes::from(key))));
+        if let Some(at) = after {
+            self.expiries.insert(at, Bytes::from(key));
+        }
         if let Some(at) = before {
-            let was_indexed = self.expiries.remove(&(at, Bytes::from(key)));
-            assert!(was_indexed, "an expiry was missing in the index");
+            self.expiries.remove(at, key);
         }
     }
 
@@ -394,8 +397,7 @@ impl Db {
         self.sizes.resize(key, old.value.logical_len(), 0);
         self.removed(key);
         if let Some(at) = old.expiry {
-            let was_indexed = self.expiries.remove(&(at, Bytes::from(key)));
-            assert!(was_indexed, "an expiry was missing in the index");
+            self.expiries.remove(at, key);
         }
         self.remains.take(old.value);
         Some(old.expiry)

@@ -29,19 +29,15 @@ impl Db {
     /// Adds what `args` could look at, executed with `seed`.
     pub fn needs(&self, args: &Args, seed: u64, into: &mut Needs) {
         into.keys.extend(command_keys(args).map(<[u8]>::to_vec));
-        let name = args.name();
-        let mut from = |from, count| into.stretches.push(Stretch::outlines(from, count));
-        if name.eq_ignore_ascii_case(b"keys") {
-            from(0, usize::MAX);
-        } else if name.eq_ignore_ascii_case(b"randomkey") {
-            from(seed, 1);
-            from(0, 1);
-        } else if name.eq_ignore_ascii_case(b"scan")
-            && let Some(cursor) = args.try_get(1)
-            && let Ok(cursor) = std::str::from_utf8(cursor).unwrap_or_default().parse()
-        {
-            from(cursor, count_of(args).min(SCAN_LIMIT));
-        }
+        stretches(args, seed, |from, count| into.stretches.push(Stretch::outlines(from, count)));
+    }
+
+    /// The needs of `args` add no more bytes than this to any [burden](Db::burden), unless they go by position. Much
+    /// cheaper to know than that.
+    pub fn burden_at_most(&self, args: &Args) -> Option<usize> {
+        let mut by_name = true;
+        stretches(args, 0, |_, _| by_name = false);
+        by_name.then(|| command_keys(args).map(|key| self.sizes.at_most(key)).sum())
     }
 
     /// Adds the keys that [`Db::expire_due`] would remove.
@@ -125,6 +121,22 @@ impl Db {
     pub fn trim_some(&mut self, limit: u64) -> bool {
         let Store::Disk(table) = &mut self.table else { return true };
         table.trim_some(limit)
+    }
+}
+
+/// Tells from which hashes on a command looks at how many keys.
+fn stretches(args: &Args, seed: u64, mut from: impl FnMut(u64, usize)) {
+    let name = args.name();
+    if name.eq_ignore_ascii_case(b"keys") {
+        from(0, usize::MAX);
+    } else if name.eq_ignore_ascii_case(b"randomkey") {
+        from(seed, 1);
+        from(0, 1);
+    } else if name.eq_ignore_ascii_case(b"scan")
+        && let Some(cursor) = args.try_get(1)
+        && let Ok(cursor) = std::str::from_utf8(cursor).unwrap_or_default().parse()
+    {
+        from(cursor, count_of(args).min(SCAN_LIMIT));
     }
 }
 

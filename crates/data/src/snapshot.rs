@@ -179,7 +179,9 @@ impl Db {
         let weight = self.sum.weigh(&key, &entry);
         self.sum.add(&key, weight);
         self.sizes.resize(&key, 0, entry.value.logical_len());
-        self.expiries.extend(entry.expiry.map(|at| (at, key)));
+        if let Some(at) = entry.expiry {
+            self.expiries.insert(at, key);
+        }
         true
     }
 

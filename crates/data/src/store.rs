@@ -129,15 +129,12 @@ impl Store {
         }
     }
 
-    /// Of which so many keys expire. One on disk counts only its cache.
-    pub(crate) fn in_memory(&self, expiries: usize) -> u64 {
-        /// Bytes of a key's place in the table and in the index of expiries (docs/performance.md, "Memory of a key").
+    /// One on disk counts only its cache.
+    pub(crate) fn in_memory(&self) -> u64 {
+        /// Bytes of a key's place in the table (docs/performance.md, "Memory of a key").
         const PLACE: usize = 128;
-        const EXPIRY: usize = 72;
         match self {
-            Store::Memory(table) => {
-                table.bytes() + (PLACE * table.len() + EXPIRY * expiries) as u64
-            }
+            Store::Memory(table) => table.bytes() + (PLACE * table.len()) as u64,
             Store::Disk(table) => table.in_memory(),
         }
     }

@@ -228,7 +228,7 @@ impl Node {
         if self.halted(id) {
             return Err(None);
         }
-        let full = self.is_full() && !self.on_disk.contains(&id);
+        let full = self.lacks_room(id);
         let (limit, edition) = (self.config.max_value, crate::level::edition(self.level));
         let Some(group) = self.groups.get_mut(&id) else { return Err(None) };
         if group.is_quarantined() {

@@ -238,6 +238,13 @@ impl Node {
         limit > 0 && self.used > limit && self.level > 0
     }
 
+    /// Whether writes that add to this group are to be refused. A table on disk grows in memory only by its index of
+    /// expiries, and goes on while that is small.
+    pub(crate) fn lacks_room(&self, id: GroupId) -> bool {
+        let index = || self.groups[&id].machine.keys().map_or(0, |keys| keys.db.expiry_bytes());
+        self.is_full() && (!self.on_disk.contains(&id) || index() > self.cache_limit() / 4)
+    }
+
     /// A group is there, or has another state: its table is tended from now on.
     pub(crate) fn tend_from_now(&mut self, id: GroupId) {
         let group = &self.groups[&id];

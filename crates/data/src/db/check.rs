@@ -46,5 +46,6 @@ impl Db {
         assert_eq!(sizes, self.sizes, "lengths of values were counted wrong");
         assert_eq!(keys, self.table.len(), "a scan visits every key once");
         assert_eq!(expiring, self.expiries.len(), "the index holds what no entry has");
+        self.expiries.check();
     }
 }

@@ -2,6 +2,7 @@
 //! the state takes them and frees some at a time. No part of the state.
 
 use super::Db;
+use super::expiries::Expiries;
 use crate::store::Lost;
 use crate::value::Remains;
 use alloc::collections::BTreeSet;
@@ -14,7 +15,7 @@ pub struct Flushed {
     entries: Option<Lost>,
     /// Of those entries, the collections that are being freed.
     values: Remains,
-    expiries: BTreeSet<(u64, Bytes)>,
+    expiries: Expiries,
     ordered: BTreeSet<Bytes>,
 }
 
@@ -30,7 +31,7 @@ impl Flushed {
             }
             return true;
         }
-        self.expiries.pop_last().is_some() || self.ordered.pop_last().is_some()
+        self.expiries.pop_due(u64::MAX).is_some() || self.ordered.pop_last().is_some()
     }
 
     fn indexed(&self) -> usize {

@@ -45,6 +45,12 @@ impl Sizes {
         }
     }
 
+    /// A key adds no more than this to the bytes of any [burden](Sizes::burden).
+    pub(crate) fn at_most(&self, key: &[u8]) -> usize {
+        let long = self.0.as_ref().map(|known| &known.long).filter(|long| !long.is_empty());
+        long.and_then(|long| long.get(&hash_of(key))).map_or(1 << LONG, |len| *len)
+    }
+
     /// Of these keys' values. Those that are not long are taken to be the longest of the short.
     pub(crate) fn burden<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) -> Burden {
         let Some(known) = &self.0 else { return Burden::default() };

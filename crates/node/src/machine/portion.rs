@@ -6,7 +6,7 @@
 
 use super::{EXPIRE_PER_ENTRY, Machine};
 use crate::proposal::{Item, Operation, Proposal};
-use data::Burden;
+use data::{Burden, Db};
 use stdx::Edition;
 use storage::Needs;
 use wire::resp::Reply;
@@ -68,15 +68,19 @@ impl Machine {
         let Some(keys) = keys else { return Portion::WHOLE };
         let now_ms = self.time.max(proposal.stamp).millis();
         let operation = &proposal.body.operation;
-        let portion = fit(operation, ENOUGH_TO_WRITE, &|portion| {
+        let burden = |portion| {
             let mut needs = keys.needs_of_client(operation, portion, proposal.seed);
             keys.waiters.reach(&mut needs.keys);
             keys.db.burden(needs, now_ms)
-        });
+        };
+        let portion = match !keys.waiters.has_movers() && is_plainly_light(&keys.db, operation) {
+            true => Portion::WHOLE,
+            false => fit(operation, ENOUGH_TO_WRITE, &burden),
+        };
         let is_light = |count: &usize| {
             let mut needs = Needs::default();
             keys.db.needs_of_expiry(now_ms, *count, &mut needs);
-            keys.db.burden(needs, now_ms).bytes <= ENOUGH
+            needs.is_empty() || keys.db.burden(needs, now_ms).bytes <= ENOUGH
         };
         Portion { expired: (1..=EXPIRE_PER_ENTRY).rfind(is_light).unwrap_or(1), ..portion }
     }
@@ -84,9 +88,18 @@ impl Machine {
     /// Of a read. It loads keys that are due only as it meets them, so they do not count.
     #[inline]
     pub(crate) fn portion_of_read(&self, operation: &Operation, seed: u64) -> Portion {
-        let Some(keys) = self.keys().filter(|it| it.db.misses()) else { return Portion::WHOLE };
+        let keys = self.keys().filter(|it| it.db.misses() && !is_plainly_light(&it.db, operation));
+        let Some(keys) = keys else { return Portion::WHOLE };
         fit(operation, ENOUGH, &|it| keys.db.burden(keys.needs_of_client(operation, it, seed), 0))
     }
+}
+
+/// Then [`fit`] would take all of it, and its keys need not be gathered. Nearly all batches are.
+fn is_plainly_light(db: &Db, operation: &Operation) -> bool {
+    let Some((items, _)) = operation.batch() else { return false };
+    let each = items.iter().flat_map(|item| item.commands()).map(|args| db.burden_at_most(args));
+    items.iter().all(|item| item.watches().is_empty())
+        && each.sum::<Option<usize>>().is_some_and(|bytes| bytes <= ENOUGH)
 }
 
 /// Halves a pipeline until it is light, or one command.

@@ -199,6 +199,11 @@ impl Waiters {
         self.by_key.get(key)?.range(after..).next().copied()
     }
 
+    /// Whether [`Waiters::reach`] could add any.
+    pub(crate) fn has_movers(&self) -> bool {
+        !self.movers.is_empty()
+    }
+
     /// Adds to the keys that an entry names those to which it may move elements by serving who waits: all are made
     /// resident before.
     pub(crate) fn reach(&self, keys: &mut Vec<Vec<u8>>) {

@@ -72,3 +72,30 @@ fn whoever_leads_decides() {
     assert!(trio.nodes[0].0.core().is_full());
     assert_eq!(trio.run(0, 1, &["CONFIG GET maxmemory"]), "*2 $9 maxmemory $5 10000");
 }
+
+#[test]
+fn the_expiries_of_a_table_on_disk_meet_the_ceiling_and_its_values_do_not() {
+    let tables = TablesConfig { memory: 20_000, cache: 10_000 };
+    let mut trio = Trio::with(1 << 20, |n| Config { tables, ..on_disk(config(n)) });
+    let huge = format!("SET huge {}", "v".repeat(50_000));
+    for n in 0..100 {
+        assert_eq!(trio.run(0, 1, &[&format!("SET {n:0200} {n:0500}")]), "+OK");
+    }
+    assert_eq!(trio.run(0, 1, &[&huge]), "+OK");
+    trio.turns(100);
+    let kept = (0..300).find(|n| trio.run(0, 1, &[&format!("SET {n:0200} v EX 20")]) == OOM);
+    assert!(kept.is_some_and(|it| (30..80).contains(&it)), "{kept:?} keys of 200 bytes");
+    trio.turns(21_000);
+    assert_eq!(trio.run(0, 1, &["SET again v EX 20"]), "+OK");
+}
+
+#[test]
+fn a_table_on_disk_with_few_expiries_goes_on_while_others_have_filled_the_node() {
+    let tables = TablesConfig { memory: 20_000, cache: 10_000 };
+    let mut trio = Trio::with(1 << 20, |n| Config { tables, ..config(n) });
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE d TABLE disk"]), "+OK");
+    fill(&mut trio);
+    for n in 0..10 {
+        assert_eq!(trio.run(0, 1, &[&format!("SET d:{n} v EX 20")]), "+OK");
+    }
+}

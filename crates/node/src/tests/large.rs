@@ -543,3 +543,28 @@ fn writers_do_not_outrun_expiry_on_disk() {
     let left = trio.group(leader).machine.keys().unwrap().db.expiring();
     assert!(left < 15_000, "{left} of 60,000 keys");
 }
+
+/// 40 MiB are named: more than one entry loads, and more than one read.
+#[test]
+fn a_pipeline_that_goes_in_portions_is_executed_once_and_in_order() {
+    let config = |n| on_disk(Config { max_value: 2 << 20, snapshot_bytes: 1 << 30, ..config(n) });
+    let mut trio = Trio::with(1 << 20, config);
+    trio.turns(5_000);
+    for key in 0..40 {
+        assert_eq!(
+            trio.run(0, 1, &[&format!("SETRANGE {key} {} x", (1 << 20) + key)]),
+            format!(":{}", (1 << 20) + key + 1)
+        );
+    }
+    let leader = trio.led_by().unwrap();
+    let before = trio.group(leader).machine.applied();
+    let mut check = |each: fn(usize) -> Vec<(String, usize)>| {
+        let (lines, replies): (Vec<_>, Vec<_>) =
+            (0..40).flat_map(each).map(|(line, reply)| (line, format!(":{reply}"))).unzip();
+        let lines: Vec<_> = lines.iter().map(String::as_str).collect();
+        assert_eq!(trio.run((leader + 1) % 3, 1, &lines), replies.join(" "));
+    };
+    check(|key| vec![(format!("STRLEN {key}"), (1 << 20) + key + 1)]);
+    check(|key| vec![(format!("DEL {key}"), 1), ("INCR n".into(), key + 1)]);
+    assert_eq!(trio.group(leader).machine.applied() - before, 2);
+}

@@ -199,6 +199,22 @@ fn a_stalled_leader_gives_way_to_a_majority_whose_disks_work() {
     assert_ne!(cluster.leaders()[&GROUP], leader);
 }
 
+/// No majority overtakes its disk, and the follower that hears it would vote for nobody else.
+#[test]
+fn a_leader_whose_disk_hangs_gives_way_though_it_reaches_one_follower_only() {
+    let straight = |n| Config { planted: stdx::Planted::one(stdx::Mutant::NoDetour), ..config(n) };
+    for config in [config, straight] {
+        let mut cluster = declared(RAFT, config);
+        let (leader, began) = (cluster.leaders()[&GROUP], cluster.now());
+        let [id, far] = [0, 2].map(|n| NodeId((leader as u64 + n) % 3 + 1));
+        cluster.delays[leader] = 60_000;
+        cluster.cut = vec![(id, far), (far, id)];
+        while cluster.timed((leader + 1) % 3, "SET k:new 2").0 != "+OK\r\n" {
+            assert!(cluster.now() - began < 10_000);
+        }
+    }
+}
+
 #[test]
 fn slow_disks_elect_a_leader_that_stays() {
     for sync in [400, 700, 1_500] {

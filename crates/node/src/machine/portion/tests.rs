@@ -72,7 +72,7 @@ impl Pair {
     }
 
     fn evict(&mut self) {
-        while self.far.in_memory() > 0 {
+        while self.far.in_memory() > self.far.keys().unwrap().db.expiry_bytes() {
             self.far.table_mut().unwrap().trim(0);
             self.serve();
         }
@@ -166,4 +166,14 @@ fn what_names_too_much_is_refused_and_nothing_is_loaded() {
     ends(pair.read(watch(514)), "OOM");
     assert!(!pair.far.portion_of_read(&watch(513), 0).is_refused());
     assert_eq!(pair.far.keys().unwrap().db.len(), 514);
+}
+
+#[test]
+fn what_is_watched_counts_beside_a_light_command() {
+    let mut pair = Pair::new(514, false);
+    let watches = (0..514).map(|n| (Bytes::from(n.to_string().as_bytes()), 1)).collect();
+    let exec = Item::Exec { watches, commands: vec![args("SET a 1")] };
+    assert!(matches!(pair.apply(Operation::Batch(vec![exec]))[..], [Reply::Error(_)]));
+    let draws = pipeline(40_000, |_| "RANDOMKEY".into());
+    assert!(pair.far.portion_of_read(&draws, 0).items < 40_000, "and what goes by position");
 }
