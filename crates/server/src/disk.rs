@@ -1,8 +1,10 @@
 //! The real disk: flat files in one folder, owned by one process.
 
+mod chill;
 mod trash;
 mod untouched;
 
+pub(crate) use chill::Chill;
 pub use untouched::Untouched;
 
 use rustix::fs::{Advice, fadvise};
@@ -12,7 +14,9 @@ use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use storage::{Disk, DiskError};
+use std::sync::Arc;
+use std::time::Instant;
+use storage::{Disk, DiskError, ReadAt};
 use trash::{BACKLOG, Trash};
 
 /// Held for as long as the folder is open; its content is the pid of the owner, for the error message.
@@ -29,7 +33,9 @@ pub struct FileDisk {
     folder: PathBuf,
     /// The folder itself, whatever has its name now.
     own: File,
-    files: BTreeMap<String, File>,
+    files: BTreeMap<String, Arc<File>>,
+    /// What its [readers](Disk::reader) have found.
+    pub(crate) chill: Arc<Chill>,
     /// If whole sectors are written past the page cache: the handles for it, `None` where the file system has no such
     /// way.
     direct: Option<BTreeMap<String, Option<File>>>,
@@ -93,6 +99,7 @@ impl FileDisk {
             own: File::open(&folder).map_err(io("open"))?,
             folder,
             files: BTreeMap::new(),
+            chill: Arc::default(),
             direct: None,
             trash: Trash::default(),
             _lock: lock,
@@ -138,7 +145,7 @@ impl FileDisk {
         }
     }
 
-    fn handle(&mut self, file: &str, create: bool) -> io::Result<&File> {
+    fn handle(&mut self, file: &str, create: bool) -> io::Result<&Arc<File>> {
         assert!(!file.contains('/') && file != LOCK, "not a name of a flat file: {file}");
         if !self.files.contains_key(file) {
             let opened = OpenOptions::new()
@@ -147,7 +154,7 @@ impl FileDisk {
                 .create(create)
                 .truncate(false)
                 .open(within(&self.own, &self.folder)?.join(file))?;
-            self.files.insert(file.to_owned(), opened);
+            self.files.insert(file.to_owned(), Arc::new(opened));
         }
         Ok(&self.files[file])
     }
@@ -230,6 +237,17 @@ impl Disk for FileDisk {
         done.map_err(self.failed("read", file))
     }
 
+    fn reader(&mut self, file: &str) -> Option<ReadAt> {
+        let handle = Arc::clone(self.handle(file, true).ok()?); // The first write will say why not.
+        let (chill, file) = (Arc::clone(&self.chill), self.folder.join(file).display().to_string());
+        Some(Box::new(move |offset, into| {
+            let begun = Instant::now();
+            let read = handle.read_exact_at(into, offset);
+            chill.note(into.len(), begun.elapsed());
+            read.map_err(|e| DiskError { verb: "read", file: file.clone(), reason: e.to_string() })
+        }))
+    }
+
     fn uncache(&mut self, file: &str) {
         let Ok(handle) = self.handle(file, false) else { return }; // The read will say why.
         for advice in [Advice::Random, Advice::DontNeed] {
@@ -248,7 +266,7 @@ impl Disk for FileDisk {
     /// `fdatasync`: data, and the length if it changed, but not the times, so that a write into a segment
     /// that was written with zeros costs no journal commit.
     fn sync(&mut self, file: &str) -> Result<(), DiskError> {
-        let done = self.handle(file, false).and_then(File::sync_data);
+        let done = self.handle(file, false).and_then(|it| it.sync_data());
         done.map_err(self.failed("sync", file))
     }
 
@@ -260,12 +278,12 @@ impl Disk for FileDisk {
     /// an earlier life: a start needs their room.
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
         let direct = self.direct.as_mut().and_then(|handles| handles.remove(file)).flatten();
-        let last = self.files.remove(file).or(direct);
+        let last = self.files.remove(file).or(direct.map(Arc::new));
         let path = self.folder.join(file);
         if last.as_ref().is_none_or(|open| is_at(open, &path)) {
             unless_gone(std::fs::remove_file(path)).map_err(self.failed("remove", file))?;
         }
-        if let Some(last) = last {
+        if let Some(last) = last.and_then(Arc::into_inner) {
             self.trash.put(&self.folder, last);
         }
         Ok(())

@@ -10,7 +10,7 @@ use crate::links::Links;
 use crate::metrics::LogMetrics;
 use crate::options::{Addresses, NodeOptions, StartError};
 use crate::shard::{Parts, Served, Shard, Turns};
-use crate::tables::{self, TableThread};
+use crate::tables::{TableThread, Tables};
 use crate::tls::Tls;
 use crate::{client, clock, etcd, http, peer, scrub};
 use node::{Event, Invitation, Neighbours, Request};
@@ -22,7 +22,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use stdx::{Duration, NodeId, Now, Prng};
-use storage::{Engine, Log};
+use storage::Log;
 use tokio::runtime::LocalOptions;
 use tokio::sync::Notify;
 
@@ -217,7 +217,7 @@ fn open(
     if log.0.next() == log.1.start {
         config.invitation = begin(rng.next_u64())?.or(config.invitation);
     }
-    let (mut engine, now) = (tables::engine(options)?, clock::within(options.clock_error));
+    let (mut engine, now) = (Tables::open(options)?, clock::within(options.clock_error));
     let fill = &mut |ask| engine.carry_out(ask).map_err(|e| e.to_string());
     let opened = node::start(log, config, now, rng, Some(fill), &mut |_, _| {});
     let node::Opened { host, log, events } = opened.map_err(|e| failed(&e))?;
@@ -229,7 +229,7 @@ fn open(
 pub(crate) struct Opened<P: Served, J> {
     pub(crate) host: Host<P>,
     pub(crate) log: J,
-    pub(crate) engine: Engine<FileDisk>,
+    pub(crate) engine: Tables,
     pub(crate) events: Vec<Event>,
     /// Who it is: a node that has joined knows from its log.
     pub(crate) node: NodeId,

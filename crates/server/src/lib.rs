@@ -17,7 +17,7 @@
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
 //! | `events` | what a node tells its operator; [`stderr`]: the thread that writes it |
 //! | `journal` | the log thread; `scrub`: when it reads the log back |
-//! | `tables` | the thread of the tables on disk |
+//! | `tables` | the thread of the tables on disk, and its helpers; `disk/chill`: when those are needed |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
 //! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |

@@ -74,7 +74,7 @@ fn run(options: NodeOptions, listeners: Listeners) -> NodeHandle {
         let others = options.config.members.iter().filter(|member| member.node != me);
         let nodes = others.map(|member| (member.node, member.address.peer.clone())).collect();
         let neighbours = ::node::Neighbours { cluster: None, next: 0, nodes };
-        let engine = crate::tables::engine(options)?;
+        let engine = crate::tables::Tables::open(options)?;
         Ok(Opened { host, log, engine, events: Vec::new(), node: me, neighbours })
     })
     .unwrap()

@@ -8,6 +8,11 @@ pub trait Disk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError>;
     /// Fills `into` from `offset`; short files are an error.
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError>;
+    /// [`Disk::read_at`] of one file, which is created, for several callers at once; `None` if they must take turns.
+    /// To be dropped before the file is removed.
+    fn reader(&mut self, _file: &str) -> Option<ReadAt> {
+        None
+    }
     /// Advice: the next read of what is durable of `file` is to come from the medium, without reading ahead.
     fn uncache(&mut self, _file: &str) {}
     /// Writes at `offset`, creating or extending the file. Not durable before [`Disk::sync`]; until then each
@@ -20,6 +25,9 @@ pub trait Disk {
     /// Removes a file, unless somebody else has.
     fn remove(&mut self, file: &str) -> Result<(), DiskError>;
 }
+
+/// Fills a buffer from an offset.
+pub type ReadAt = Box<dyn Fn(u64, &mut [u8]) -> Result<(), DiskError> + Send + Sync>;
 
 /// What went wrong, where.
 #[derive(Clone, Debug, PartialEq, Eq)]

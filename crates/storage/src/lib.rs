@@ -25,6 +25,7 @@
 //! | `table/ask` | [`Ask`], [`Answer`]: what a table on disk asks of the engine, and hears |
 //! | `table/cached` | [`CachedTable`]: the part of a table on disk that is in memory |
 //! | `table/engine` | [`Engine`]: tables on disk, in redb; `backend`: redb's verbs over a [`Disk`] |
+//! | `table/engine/warming` | [`Warming`]: the pages that asks will read, to be fetched side by side |
 //! | `table/missing` | [`MissingTable`]: a table whose keys are not always there, for the simulator |
 //!
 //! Invariants:
@@ -43,10 +44,10 @@ pub mod log;
 pub mod table;
 
 pub use checksum::{crc32c, crc32c_append};
-pub use disk::{Disk, DiskError};
+pub use disk::{Disk, DiskError, ReadAt};
 pub use log::{Damage, Flaw, Groups, Log, LogConfig, LogError, Recovery, Scrubbed, Torn};
 pub use table::{
     Answer, Ask, CachedTable, Cleared, Engine, EngineConfig, EngineError, Forgotten, Lookup,
-    MemoryTable, MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Weigh, Window,
-    hash_of, prefetch, prefetch_shared,
+    MemoryTable, MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Warming, Weigh,
+    Window, hash_of, prefetch, prefetch_shared,
 };

@@ -13,7 +13,7 @@ mod shared;
 
 pub use ask::{Answer, Ask, Needs, Stretch, TableId, Window};
 pub use cached::{CachedTable, Forgotten, Scanned};
-pub use engine::{Engine, EngineConfig, EngineError};
+pub use engine::{Engine, EngineConfig, EngineError, Warming};
 pub use memory::{Cleared, MemoryTable};
 pub use missing::MissingTable;
 pub use prefetch::{prefetch, prefetch_shared};

@@ -5,7 +5,7 @@
 //! for 4 KiB.
 
 use super::shared::Shared;
-use crate::{Disk, DiskError};
+use crate::{Disk, DiskError, ReadAt};
 use core::num::NonZeroU32;
 use core::ops::DerefMut;
 use redb::StorageBackend;
@@ -19,6 +19,7 @@ const BLOCK_BYTES: u64 = BLOCK as u64;
 pub(super) struct File<D> {
     disk: Shared<D>,
     name: String,
+    reader: Option<ReadAt>,
     blocks: Shared<Blocks>,
 }
 
@@ -63,7 +64,8 @@ fn index(block: u64) -> usize {
 impl<D: Disk> File<D> {
     /// A new, empty file.
     pub(super) fn new(disk: Shared<D>, name: String) -> File<D> {
-        File { disk, name, blocks: Shared::new(Blocks::default()) }
+        let reader = disk.lock().reader(&name);
+        File { disk, name, reader, blocks: Shared::new(Blocks::default()) }
     }
 
     pub(super) fn plug(&self) -> Plug {
@@ -75,16 +77,17 @@ impl<D: Disk> File<D> {
         if held.is_unplugged { Err(io::ErrorKind::NotConnected.into()) } else { Ok(held) }
     }
 
-    /// Fills `into` with whole blocks from `first` on, if they are what was written.
-    fn read_blocks(
-        &self,
-        sums: &[Option<NonZeroU32>],
-        first: u64,
-        into: &mut [u8],
-    ) -> io::Result<()> {
-        self.disk.lock().read_at(&self.name, first * BLOCK_BYTES, into).map_err(failed)?;
+    /// Fills `into` with whole blocks from `first` on, if they are what was written. Nobody writes meanwhile: that
+    /// takes the whole engine.
+    fn read_blocks(&self, first: u64, into: &mut [u8]) -> io::Result<()> {
+        let read = match &self.reader {
+            Some(read_at) => read_at(first * BLOCK_BYTES, into),
+            None => self.disk.lock().read_at(&self.name, first * BLOCK_BYTES, into),
+        };
+        read.map_err(failed)?;
         for (at, block) in (first..).zip(into.chunks_exact_mut(BLOCK)) {
-            match sums[index(at)] {
+            let kept = self.blocks.lock().sums[index(at)];
+            match kept {
                 None => block.fill(0),
                 Some(sum) if sum == sum_of(block) => {}
                 Some(_) => {
@@ -111,16 +114,15 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let held = self.plugged()?;
-        if offset + out.len() as u64 > held.len {
+        if offset + out.len() as u64 > self.plugged()?.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let (first, skip, count) = around(offset, out.len());
         if skip == 0 && out.len() == count * BLOCK {
-            return self.read_blocks(&held.sums, first, out);
+            return self.read_blocks(first, out);
         }
         let mut whole = vec![0; count * BLOCK];
-        self.read_blocks(&held.sums, first, &mut whole)?;
+        self.read_blocks(first, &mut whole)?;
         out.copy_from_slice(&whole[skip..skip + out.len()]);
         Ok(())
     }
@@ -144,17 +146,16 @@ impl<D: Disk + Send + 'static> StorageBackend for File<D> {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let mut held = self.plugged()?;
         let (first, skip, count) = around(offset, data.len());
         let mut whole = Vec::new();
         let mut blocks = data;
         if skip != 0 || data.len() != count * BLOCK {
             whole.resize(count * BLOCK, 0);
-            self.read_blocks(&held.sums, first, &mut whole)?;
+            self.read(first * BLOCK_BYTES, &mut whole)?;
             whole[skip..skip + data.len()].copy_from_slice(data);
             blocks = &whole;
         }
-        let at = first * BLOCK_BYTES;
+        let (mut held, at) = (self.plugged()?, first * BLOCK_BYTES);
         self.disk.lock().write_at(&self.name, at, blocks).map_err(failed)?;
         for (at, block) in (index(first)..).zip(blocks.chunks_exact(BLOCK)) {
             held.sums[at] = Some(sum_of(block));

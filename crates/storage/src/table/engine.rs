@@ -8,6 +8,9 @@
 mod entries;
 mod store;
 mod view;
+mod warming;
+
+pub use warming::Warming;
 
 use super::ask::{Answer, Ask, Needs, Stretch, TableId, Window};
 use super::hash_of;
@@ -208,6 +211,9 @@ impl<D: Disk + Send + 'static> Engine<D> {
         }
         let outline = self.config.outline;
         let Held { store, view } = self.held(table)?;
+        for (key, entry) in entries.iter().filter_map(|(key, it)| Some((key, it.as_ref()?))) {
+            store.written = (store.written.0 + 1, store.written.1 + key.len() + entry.len());
+        }
         let view = view.as_ref().filter(|view| view.is_exposed());
         let kept = view.and_then(|view| view.images.as_ref());
         let mut keeping = view.zip(kept.map(Store::entries).transpose()?);

@@ -1,5 +1,5 @@
-//! One value behind the several handles that redb wants: its trait takes `&self` and asks for `Sync`. An engine
-//! is used by one thread at a time, so the lock is never waited for.
+//! One value behind the several handles that redb wants: its trait takes `&self` and asks for `Sync`. Only those
+//! who warm an engine meet at a lock, and none holds it while it waits for a real disk.
 #![expect(clippy::disallowed_types, reason = "redb's StorageBackend is Sync and takes &self")]
 
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -12,7 +12,9 @@
 
 use super::EngineError;
 use crate::table::backend::BLOCK;
-use redb::{AccessGuard, ReadableTable, Table, TableDefinition, WriteTransaction};
+use redb::{
+    AccessGuard, ReadableTable, ReadableTableMetadata, Table, TableDefinition, WriteTransaction,
+};
 
 /// A longer entry has its outline kept.
 const OUTLINED: usize = 4 * BLOCK;
@@ -58,7 +60,7 @@ impl Entries<'_> {
         self.all.get(place)?.map(|found| self.whole(place, Found::InPage(found))).transpose()
     }
 
-    pub(super) fn contains(&self, place: &[u8]) -> Result<bool, EngineError> {
+    pub(super) fn contains(&self, place: &[u8]) -> redb::Result<bool> {
         Ok(self.all.get(place)?.is_some())
     }
 
@@ -93,6 +95,36 @@ impl Entries<'_> {
                 Ok(Found::Joined(joined))
             }
         }
+    }
+
+    /// How far apart the hashes of neighbours are on average.
+    pub(super) fn gap(&self) -> Result<u64, EngineError> {
+        Ok(u64::MAX / self.all.len()?.max(1))
+    }
+
+    /// Reads the leaf of a place, and the first piece of its entry if that is large. Answers the bytes of that piece.
+    pub(super) fn touch(&self, place: &[u8]) -> redb::Result<usize> {
+        let is_large = self.all.get(place)?.is_some_and(|it| it.value().is_empty());
+        let piece = if is_large { self.large.get((place, 0))? } else { None };
+        Ok(piece.map_or(0, |it| it.value().len()))
+    }
+
+    /// Reads the leaves of so many places at most with these hashes. Answers those whose large entries
+    /// [`Entries::from`] would read.
+    pub(super) fn pass(
+        &self,
+        hashes: [u64; 2],
+        most: usize,
+        whole: bool,
+    ) -> redb::Result<Vec<Vec<u8>>> {
+        let ([from, to], mut large) = (hashes.map(u64::to_be_bytes), Vec::new());
+        for next in self.all.range(&from[..]..&to[..])?.take(most) {
+            let (place, entry) = next?;
+            if entry.value().is_empty() && (whole || self.outlines.get(place.value())?.is_none()) {
+                large.push(place.value().to_vec());
+            }
+        }
+        Ok(large)
     }
 
     /// Sets or removes an entry.

@@ -18,6 +18,8 @@ pub(super) struct Store {
     _database: Database,
     plug: Plug,
     pub(super) file: String,
+    /// How many entries were ever written, and their bytes: for a guess of what one weighs.
+    pub(super) written: (usize, usize),
 }
 
 impl Store {
@@ -31,7 +33,8 @@ impl Store {
         let plug = backend.plug();
         let database =
             Database::builder().set_cache_size(page_bytes).create_with_backend(backend)?;
-        Ok(Store { transaction: Some(database.begin_write()?), _database: database, plug, file })
+        let transaction = Some(database.begin_write()?);
+        Ok(Store { transaction, _database: database, plug, file, written: (0, 0) })
     }
 
     fn transaction(&self) -> &WriteTransaction {

@@ -19,7 +19,7 @@ type Chunk = Vec<(Vec<u8>, Vec<u8>)>;
 pub(super) struct View {
     pub(super) number: u64,
     /// The place to go on from; `None` once it has ended.
-    next: Option<Vec<u8>>,
+    pub(super) next: Option<Vec<u8>>,
     /// What stood in a place when it began, and [`STOOD`]; no bytes if nothing did. Made by the first write.
     pub(super) images: Option<Store>,
     /// The table as it was when it was cleared; from then on writes do not concern the view.
@@ -37,6 +37,10 @@ impl View {
         self.next.is_some() && self.cleared.is_none() && !self.planted.is(Mutant::FreezeSeesLater)
     }
 
+    pub(super) fn is_before(&self, place: &[u8]) -> bool {
+        self.next.as_deref().is_some_and(|next| next <= place)
+    }
+
     /// A place of `live` is about to be written: keeps what is there, unless the view has an image or is past it.
     pub(super) fn keep(
         &self,
@@ -44,8 +48,9 @@ impl View {
         place: &[u8],
         live: &Entries<'_>,
     ) -> Result<(), EngineError> {
-        let is_ahead = self.next.as_deref().is_some_and(|next| next <= place);
-        if is_ahead && (!images.contains(place)? || self.planted.is(Mutant::ReplaceImage)) {
+        if self.is_before(place)
+            && (!images.contains(place)? || self.planted.is(Mutant::ReplaceImage))
+        {
             let image = live.get(place)?.map(|before| [before.value(), &[STOOD]].concat());
             images.put(place, Some(&image.unwrap_or_default()), |_| None)?;
         }

@@ -1,8 +1,11 @@
 //! What the engine asks of its disk, in blocks.
 
+mod warming;
+
 use super::{ID, config};
 use core::ops::Range;
 use sim::SimDisk;
+use std::collections::BTreeSet;
 use stdx::Planted;
 use storage::{Answer, Ask, Disk, DiskError, Engine, EngineConfig, Needs, Stretch, Ticket};
 
@@ -10,6 +13,9 @@ struct Counted {
     disk: SimDisk,
     read: usize,
     written: usize,
+    /// The blocks that a kernel would keep, and how many reads were of others.
+    cached: BTreeSet<(String, u64)>,
+    cold: usize,
 }
 
 impl Disk for Counted {
@@ -19,11 +25,13 @@ impl Disk for Counted {
 
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {
         self.read += into.len().div_ceil(4096);
+        self.cold += usize::from(self.cached.insert((file.into(), offset)));
         self.disk.read_at(file, offset, into)
     }
 
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         self.written += bytes.len().div_ceil(4096);
+        self.cached.insert((file.into(), offset));
         self.disk.write_at(file, offset, bytes)
     }
 
@@ -44,7 +52,8 @@ impl Disk for Counted {
 fn filled(keys: u32, bytes: usize) -> Engine<Counted> {
     let outline = |entry: &[u8]| Some(entry.iter().take(1).copied().collect());
     let config = EngineConfig { page_bytes: 0, outline, ..config(Planted::NONE) };
-    let disk = Counted { disk: SimDisk::new(), read: 0, written: 0 };
+    let disk =
+        Counted { disk: SimDisk::new(), read: 0, written: 0, cached: BTreeSet::new(), cold: 0 };
     let mut engine = Engine::new(disk, config).unwrap();
     write(&mut engine, keys, bytes);
     engine
