@@ -66,7 +66,7 @@ impl<D: Disk + Send + 'static> Tables<D> {
         }
         self.engine.warm(asks, |warming| {
             self.chill.fade(warming.trips());
-            let depth = warming.trips().min(DEPTH);
+            let depth = self.chill.depth(warming.trips()).min(DEPTH);
             if depth > 1
                 && let Some(helpers) = &*self.helpers
             {

@@ -122,3 +122,13 @@ fn helpers_are_left_alone_again_though_nothing_is_read() {
     (0..10).for_each(|_| drop(tables.carry_out(write(500, 0))));
     assert!(!tables.chill.is_cold());
 }
+
+#[test]
+fn a_few_lookups_are_divided_only_on_a_slow_disk() {
+    let chill = Chill::default();
+    for (micros, depth) in [(1_000, 8), (90, 1)] {
+        let waits = [micros, 50_000, micros, micros].repeat(50);
+        waits.into_iter().for_each(|it| chill.note(4_096, Duration::from_micros(it)));
+        assert_eq!(chill.depth(8), depth);
+    }
+}
