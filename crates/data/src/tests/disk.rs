@@ -263,7 +263,7 @@ fn a_scan_loads_few_of_many_keys_that_are_due() {
         execute(&mut far.db, at(1, n + 1), &command);
         execute(&mut near, at(1, n + 1), &command);
     }
-    while far.db.in_memory() > 0 {
+    while far.db.in_memory() > far.db.expiry_bytes() {
         far.db.trim(0);
         far.hear();
     }
