@@ -10,7 +10,7 @@ const TABLE: TableId = TableId { group: 1, serial: 1 };
 /// Once it is told so, reads wait for each other.
 struct Meeting {
     disk: FileDisk,
-    /// How many have yet to come.
+    /// How many have yet to come. Only the last [`DEPTH`] wait: a table is opened by one thread.
     missing: Arc<(Mutex<usize>, Condvar)>,
 }
 
@@ -21,8 +21,9 @@ impl Disk for Meeting {
             let mut missing = shared.0.lock().unwrap();
             *missing = missing.saturating_sub(1);
             shared.1.notify_all();
-            let waited =
-                shared.1.wait_timeout_while(missing, Duration::from_secs(60), |it| *it > 0);
+            let waited = shared
+                .1
+                .wait_timeout_while(missing, Duration::from_secs(60), |it| (1..DEPTH).contains(it));
             assert!(!waited.unwrap().1.timed_out(), "reads take turns");
             read_at(offset, into)
         }))
@@ -87,7 +88,7 @@ fn served(tables: Tables<Meeting>, all: impl Iterator<Item = Ask>) -> Vec<Answer
 fn loads_of_one_key_each_wait_for_the_disk_together() {
     let folder = tempfile::tempdir().unwrap();
     let tables = filled(&folder);
-    *tables.engine.disk().missing.0.lock().unwrap() = DEPTH;
+    *tables.engine.disk().missing.0.lock().unwrap() = 2 * DEPTH;
     assert_eq!(served(tables, (0..100).map(load)).len(), 100);
 }
 
