@@ -15,17 +15,22 @@
 //!
 //! Fetching goes by the places of records in the log of the old owner. All that it has is fetched while it serves;
 //! what has come since is fetched once more after the seal, so the pause is as short as that. The seals come when W
-//! new owners are so near: one that is slow, or down, makes nobody wait.
+//! new owners are so near. Those who stay could be W by themselves, and nothing is fetched once the epoch is open: so
+//! they do not count while a newcomer gains on them (`pace`). Clients are served meanwhile.
 //!
 //! If the change is given up, the old owners get epoch m. They need fetch nothing: quorums of one set meet, whichever
 //! of the two epochs each was asked in.
 
+use crate::pace::Pace;
 use crate::state::{Joining, Met};
 use crate::step::Handled;
 use crate::{Abd, Change, Ignored, Message, Version};
 use alloc::vec::Vec;
 use protocol::{Effects, Mutant, NodeId, Now, Position};
-use stdx::{Bytes, Duration, Instant};
+use stdx::Bytes;
+
+/// In patiences: so much later than those who stay a newcomer may hear of a change.
+const LATE: u32 = 5;
 
 /// What an old owner has sent.
 pub(crate) struct Fetched {
@@ -34,16 +39,6 @@ pub(crate) struct Fetched {
     pub(crate) registers: Vec<(Bytes, Version)>,
     pub(crate) last: bool,
     pub(crate) sealed: bool,
-}
-
-/// How fast an old owner gives what it holds.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
-    epoch: u64,
-    /// Its records ended here when it was first asked. Later ones go at once, or writes could outrun the copy for ever.
-    end: Position,
-    /// What was sent has had its time by then.
-    paid: Instant,
 }
 
 impl Abd {
@@ -76,7 +71,7 @@ impl Abd {
         if !self.is_owner() {
             self.promise(wanted.epoch, out); // It has answered nobody, and keeps what it is given.
         }
-        self.change = Some(Joining::new(wanted, self.config.id));
+        self.change = Some(Joining::new(wanted, self.config.id, now.mono));
         self.fetch_all(now, out);
         self.prepare(now, out);
         Ok(())
@@ -130,21 +125,9 @@ impl Abd {
         }
         let sealed = self.standing.promised >= epoch;
         self.pace.take_if(|pace| pace.epoch != epoch);
-        let pace = self.pace.get_or_insert(Pace { epoch, end: out.reached(), paid: now.mono });
-        // Behind a seal clients wait. Who is ignored asks again after its patience, so that much is given ahead.
-        let is_paced = self.config.fetch_rate > 0 && !sealed && start < pace.end;
-        if is_paced && pace.paid > now.mono + self.config.patience {
-            return Err(Ignored::TooSoon);
-        }
-        let (registers, next, last) = self.table.since(start, self.config.chunk_bytes);
-        if is_paced {
-            let size = |(key, it): &(Bytes, Version)| {
-                key.len() + it.value.as_ref().map_or(0, |it| it.len())
-            };
-            let bytes = registers.iter().map(size).sum::<usize>() as u64;
-            let takes = Duration::from_micros(bytes * 1_000_000 / self.config.fetch_rate);
-            pace.paid = pace.paid.max(now.mono) + takes;
-        }
+        let pace = self.pace.get_or_insert_with(|| Pace::new(epoch, out.reached(), now.mono));
+        let given = pace.give(now.mono, (from, start, sealed), &self.table, &self.config);
+        let (registers, next, last) = given.ok_or(Ignored::TooSoon)?;
         assert!(sealed || !seal, "it answers, and has not promised");
         out.send(from, Message::Chunk { epoch, start, next, registers, last, sealed });
         Ok(())
@@ -224,12 +207,28 @@ impl Abd {
         n + 1 - if writes_only { w } else { least }
     }
 
+    /// Whether this owner stays, and gives a newcomer more time. Nothing but the number of copies rests on it.
+    fn awaits_newcomer(&self, now: Now) -> bool {
+        // Behind a seal clients would wait as well.
+        let Some(joining) = self.change.as_ref().filter(|_| !self.is_sealed()) else {
+            return false;
+        };
+        let Change { epoch, from, to } = &joining.wanted;
+        let pace = self.pace.as_ref().filter(|pace| pace.epoch == *epoch);
+        let is_early = now.mono.since(joining.since) < self.config.patience * LATE;
+        let mut behind = to.iter().filter(|id| !from.contains(*id) && !joining.near.contains(*id));
+        behind.any(|id| match pace.and_then(|pace| pace.gained(id)) {
+            Some(at) => now.mono.since(at) < self.config.give_up,
+            None => is_early && from.overlap(to) >= self.config.acks,
+        })
+    }
+
     /// Goes as far as what it has fetched allows.
-    fn prepare(&mut self, now: Now, out: &mut Effects<Abd>) {
-        let (me, needed) = (self.config.id, self.meets_all());
+    pub(crate) fn prepare(&mut self, now: Now, out: &mut Effects<Abd>) {
+        let (me, needed, waits) = (self.config.id, self.meets_all(), self.awaits_newcomer(now));
         let Some(joining) = &mut self.change else { return };
         let epoch = joining.wanted.epoch;
-        let is_near = joining.met(Met::Once, me) >= needed && joining.near.insert(me);
+        let is_near = !waits && joining.met(Met::Once, me) >= needed && joining.near.insert(me);
         let begins = !joining.seals && joining.near.len() >= self.config.acks;
         joining.seals |= begins;
         if begins {

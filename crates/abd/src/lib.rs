@@ -9,6 +9,7 @@
 //! | propagation | W replicas hold it before anybody hears of it | `store` |
 //! | reconfiguration | epochs: who the owners are; seals; operations that go on in the next one | `epoch` |
 //! | | the keys go to other owners: fetch, seal, report | `change` |
+//! | | how much an old owner gives, how fast, and who gains on its writes | `pace` |
 //! | | some keys go to another partition | `slice` |
 //! | | the state, its invariants | `state` |
 //! | | the table of all that can happen | `step` |
@@ -50,6 +51,7 @@ extern crate std;
 mod change;
 mod epoch;
 mod message;
+mod pace;
 mod query;
 mod slice;
 mod state;

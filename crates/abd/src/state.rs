@@ -29,7 +29,7 @@ pub struct Config {
     pub give_up: Duration,
     /// The log may outweigh what it keeps by so much, beyond its double.
     pub spare_log: u64,
-    /// Who fetches registers gets about so many bytes at a time.
+    /// Who fetches registers gets about so many bytes at a time; more where writes would outrun it.
     pub chunk_bytes: usize,
     /// And all of them together so many a second, of what was here when the first one asked; 0: no limit.
     pub fetch_rate: u64,
@@ -46,7 +46,7 @@ pub struct Abd {
     /// This replica is about to be an owner.
     pub(crate) change: Option<Joining>,
     /// Others are, and fetch from this one.
-    pub(crate) pace: Option<crate::change::Pace>,
+    pub(crate) pace: Option<crate::pace::Pace>,
     /// Who was refused because of a seal: they are told when there is another epoch.
     pub(crate) refused: NodeSet,
     /// What an owner holds; empty elsewhere.
@@ -96,6 +96,8 @@ pub(crate) enum Phase {
 #[derive(Clone, Debug)]
 pub(crate) struct Joining {
     pub(crate) wanted: Change,
+    /// When it heard of that.
+    pub(crate) since: Instant,
     /// The old owners, but for itself.
     pub(crate) sources: BTreeMap<NodeId, Source>,
     /// Owners to be that have seen all once.
@@ -128,11 +130,12 @@ pub(crate) enum Met {
 }
 
 impl Joining {
-    pub(crate) fn new(wanted: Change, me: NodeId) -> Joining {
+    pub(crate) fn new(wanted: Change, me: NodeId, since: Instant) -> Joining {
         let others = wanted.from.iter().filter(|owner| *owner != me);
         Joining {
             sources: others.map(|owner| (owner, Source::default())).collect(),
             wanted,
+            since,
             near: NodeSet::new(),
             seals: false,
             is_ready: false,

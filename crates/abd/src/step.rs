@@ -147,6 +147,7 @@ impl Abd {
         }
         if self.fetch_again.take_if(|at| *at <= now.mono).is_some() {
             self.fetch_all(now, out);
+            self.prepare(now, out);
         }
     }
 }

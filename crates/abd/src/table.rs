@@ -140,10 +140,19 @@ impl Table {
         self.newest.first_key_value().map(|(at, (says, _))| (*at, says))
     }
 
+    /// Bytes of all records so far.
+    pub(crate) fn written(&self) -> u64 {
+        self.written
+    }
+
+    /// Bytes of the log from the first record still needed at `start` or later.
+    pub(crate) fn written_from(&self, start: Position) -> u64 {
+        self.newest.range(start..).next().map_or(0, |(_, (_, before))| self.written - before)
+    }
+
     /// Whether the log outweighs what it keeps.
     fn is_long(&self, spare: u64) -> bool {
-        let before = self.newest.first_key_value().map_or(self.written, |(_, (_, before))| *before);
-        self.written - before > 2 * self.live + spare
+        self.written_from(Position(0)) > 2 * self.live + spare
     }
 
     pub(crate) fn check(&self) {

@@ -5,6 +5,7 @@ mod far;
 #[path = "../../sim/tests/shared/golden.rs"]
 mod golden;
 mod language;
+mod moves;
 mod mutants;
 mod samples;
 #[path = "../../sim/tests/shared/scripts.rs"]
