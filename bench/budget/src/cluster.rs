@@ -78,7 +78,7 @@ pub(crate) struct Cluster {
 fn config(node: u64) -> Config {
     let member = |n: u64| Member { node: NodeId(n), address: Address::default() };
     // The first asks for votes long before the others would.
-    let wait = Duration::from_millis(if node == 1 { 300 } else { 3_000 });
+    let wait = Duration::from_millis(if node == 1 { 600 } else { 600_000 });
     Config {
         cluster: "budget".into(),
         node: NodeId(node),
@@ -90,7 +90,7 @@ fn config(node: u64) -> Config {
         clients: Default::default(),
         zone: String::new(),
         max_value: 16 << 20,
-        election: (wait, wait * 2),
+        election: (Duration::from_millis(300), wait),
         heartbeat: Duration::from_millis(50),
         detector: node::Detector::default(),
         replace_after: None,

@@ -53,6 +53,8 @@ pub(crate) struct Config {
     pub(crate) busy_poll: Option<Duration>,
     /// Zero: off.
     pub(crate) scrub: Option<Duration>,
+    /// Zero: off.
+    pub(crate) disk_reserve: Option<u64>,
     pub(crate) snapshot_bytes: u64,
     pub(crate) test_brake: Option<PathBuf>,
     pub(crate) transfer_rate: u64,
@@ -155,6 +157,8 @@ struct File {
     busy_poll: Option<Duration>,
     #[serde(default, deserialize_with = "scrub")]
     scrub: Option<Duration>,
+    #[serde(default, deserialize_with = "reserve")]
+    disk_reserve: Option<u64>,
     #[serde(default, deserialize_with = "size")]
     snapshot_bytes: Option<u64>,
     test_brake: Option<PathBuf>,
@@ -229,6 +233,7 @@ impl Config {
             max_clients: read.max_clients,
             busy_poll: read.busy_poll,
             scrub: read.scrub,
+            disk_reserve: read.disk_reserve,
             snapshot_bytes: read.snapshot_bytes.unwrap_or(nodes::SNAPSHOT_BYTES),
             test_brake: read.test_brake,
             transfer_rate: read.transfer_rate.unwrap_or(nodes::TRANSFER_RATE),
@@ -389,16 +394,27 @@ fn size<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
     .map(Some)
 }
 
+fn large_size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    let number: u64 = number.parse().ok()?;
+    match unit.trim() {
+        "MiB" => number.checked_mul(1 << 20),
+        "GiB" => number.checked_mul(1 << 30),
+        _ => None,
+    }
+}
+
 fn memory<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
     parsed(from, "a size from \"16MiB\" to \"1024GiB\"", |text| {
-        let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
-        let number: u64 = number.parse().ok()?;
-        let bytes = match unit.trim() {
-            "MiB" => number.checked_mul(1 << 20)?,
-            "GiB" => number.checked_mul(1 << 30)?,
-            _ => return None,
-        };
-        (16 << 20..=1024 << 30).contains(&bytes).then_some(bytes)
+        large_size(text).filter(|bytes| (16 << 20..=1024 << 30).contains(bytes))
+    })
+    .map(Some)
+}
+
+fn reserve<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+    parsed(from, "\"off\", or a size from \"128MiB\" to \"1000000000GiB\"", |text| match text {
+        "off" => Some(0),
+        _ => large_size(text).filter(|bytes| (128 << 20..=1_000_000_000 << 30).contains(bytes)),
     })
     .map(Some)
 }

@@ -133,6 +133,9 @@ pub(crate) fn options(file: Config) -> NodeOptions {
     if let Some(busy_poll) = file.busy_poll {
         options.busy_poll = busy_poll;
     }
+    if let Some(bytes) = file.disk_reserve {
+        options.disk_reserve = Some(bytes).filter(|bytes| *bytes > 0);
+    }
     if let Some(rest) = file.scrub {
         options.scrub = Some(rest).filter(|rest| !rest.is_zero());
     }

@@ -1,7 +1,10 @@
 //! What a node hears from and says to the machine around it (`server`, or `swarm` in the simulator).
 
+mod status;
+
+pub use status::{PeerStatus, ReplicaStatus, Status};
+
 use crate::contract::Contract;
-use crate::heat::Traffic;
 use crate::invitation::Invitation;
 use crate::resize::Sizes;
 use alloc::collections::BTreeMap;
@@ -61,6 +64,8 @@ pub enum Request {
         /// The node is to need no record below this.
         before: Position,
     },
+    /// How much room the disk has. Said some ten times a second, or never.
+    Space(storage::Space),
     /// What the engine answers to an [`Output::Table`], in the order of those.
     Table(Answer),
 }
@@ -228,6 +233,15 @@ pub enum Event {
     Disk {
         /// Which of the two.
         hangs: bool,
+    },
+    /// The disk here has become short of room, or that is over.
+    Space {
+        /// For what.
+        shortage: crate::Shortage,
+        /// Bytes that are free.
+        free: u64,
+        /// Bytes that must be for states to grow.
+        wanted: u64,
     },
     /// The clock of this node is wrong, or right again.
     Clock {
@@ -412,83 +426,4 @@ pub struct Neighbours {
     pub next: u64,
     /// The other nodes, and where they listen for this one; empty where it is not known.
     pub nodes: BTreeMap<NodeId, String>,
-}
-
-/// What `/readyz`, `/metrics`, INFO and the CLI show of a node.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Status {
-    /// True once every replica here knows a leader it hears.
-    pub ready: bool,
-    /// One per replica of this node.
-    pub replicas: Vec<ReplicaStatus>,
-    /// One per other node that was heard in this life.
-    pub peers: Vec<PeerStatus>,
-    /// Open client connections.
-    pub clients: usize,
-    /// Commands answered since start.
-    pub commands: u64,
-    /// Requests that ended with `CLUSTERDOWN`, since start.
-    pub no_quorum: u64,
-    /// Requests that ended with `UNKNOWN`, since start.
-    pub unknown: u64,
-    /// Proposals forwarded to another node, since start.
-    pub forwarded: u64,
-    /// The feature level in force in the cluster.
-    pub level: u16,
-    /// The highest that this node speaks.
-    pub speaks: u16,
-    /// How much the partitions that it leads have to do, the busiest first.
-    pub traffic: Vec<Traffic>,
-    /// Whether any client may see any key: there is no password, and there are no users.
-    pub is_public: bool,
-    /// By how much this node's clock is ahead of most others, if it is wrong; else 0.
-    pub clock_ahead_ms: i64,
-    /// By how many parts of a million this node's monotonic clock runs faster than those of most others at least, if
-    /// that is more than leases here allow; else 0.
-    pub clock_faster_ppm: i64,
-}
-
-/// Another node, as it is heard here.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct PeerStatus {
-    /// Which.
-    pub node: NodeId,
-    /// How suspect it is: phi, of which 1 stands for a likelihood of one in ten that it is only late, 2 of one in a
-    /// hundred; or, with the fixed timeout, its silence in timeouts.
-    pub suspicion: f64,
-    /// For how long nothing was heard of it.
-    pub silence: Duration,
-    /// Through whom it is reached, if the link to it is cut.
-    pub via: Option<NodeId>,
-}
-
-/// One replica.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReplicaStatus {
-    /// The keyspace, or `catalog`.
-    pub keyspace: String,
-    /// Raft's term.
-    pub term: u64,
-    /// The node that leads, if known.
-    pub leader: Option<NodeId>,
-    /// Whether this node leads.
-    pub leading: bool,
-    /// Committed and applied index.
-    pub applied: u64,
-    /// Last index in the log.
-    pub last: u64,
-    /// Keys in the keyspace.
-    pub keys: u64,
-    /// Elections this replica started since the process started.
-    pub elections: u64,
-    /// Snapshots written or installed since the process started.
-    pub snapshots: u64,
-    /// Bytes of entries that it keeps on disk for followers that lack them.
-    pub spooled: u64,
-    /// Whether it differs from what a majority holds, and is being rebuilt.
-    pub quarantined: bool,
-    /// Whether its group takes no writes, because too many disks do not sync.
-    pub stalled: bool,
-    /// Why it is not served, if so.
-    pub damaged: Option<String>,
 }

@@ -136,6 +136,11 @@ impl Clocks {
         self.off.or(self.leapt())
     }
 
+    /// Whether a majority has shown the same time, and none has said otherwise since.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.is_confirmed && self.off.is_none()
+    }
+
     fn leapt(&self) -> Option<i64> {
         i64::try_from(self.withheld).ok().filter(|it| *it > 0)
     }
@@ -193,9 +198,9 @@ impl Clocks {
 }
 
 impl Node {
-    /// See [`Clocks::steady`]. Nobody tells the time to a node that is alone, or at level 0.
+    /// See [`Clocks::steady`]. Nobody tells the time to a node that is alone, or among those of release 0.1.
     pub(crate) fn steady(&mut self, now: Now) -> Now {
-        if self.level == 0 || self.cluster.nodes.len() == 1 {
+        if self.level == 0 && !self.clocks.is_confirmed || self.cluster.nodes.len() == 1 {
             self.clocks.believed = None;
         }
         self.clocks.is_confirmed |= self.cluster.nodes.len() == 1;

@@ -218,6 +218,8 @@ impl Node {
     pub(crate) fn snapshot_now(&mut self, id: GroupId, out: &mut Effects<Node>) {
         if self.may_freeze(id) {
             self.write_snapshot(id, out);
+        } else if !self.fits(id) {
+            self.disks.put_off.insert(id);
         }
     }
 
@@ -225,7 +227,7 @@ impl Node {
         self.is_unoccupied(id) && self.groups[&id].machine.applied() > 0
     }
 
-    /// Whether a group's state is sound, and no snapshot of it or for it is under way.
+    /// Whether a group's state is sound, no snapshot of it or for it is under way, and one would fit.
     fn is_unoccupied(&mut self, id: GroupId) -> bool {
         let group = self.groups.get_mut(&id).expect("just seen");
         self.sweep.unstage(group.take_overtaken());
@@ -233,6 +235,7 @@ impl Node {
             && !group.is_quarantined()
             && group.staging.is_none()
             && group.machine.applied() >= group.raft.mark().index
+            && self.fits(id)
     }
 
     /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all

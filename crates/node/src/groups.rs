@@ -61,21 +61,24 @@ impl Node {
         let from = group.info.replica;
         let members = &group.info.keyspace;
         let identity = self.identity;
-        let address = |to: NodeId, message: raft::Message, vouched: Position| {
+        let address = |to: NodeId, message: raft::Message| {
             let node = members.node_of(to)?;
             let content = Content::Raft { group: id, from, to, message };
             let (cluster, disk, life) = (identity.cluster, identity.disk, identity.life);
-            Some((node, crate::message::Packet { cluster, disk, life, vouched, content }))
+            Some((
+                node,
+                crate::message::Packet { cluster, disk, life, vouched: Position(0), content },
+            ))
         };
         for (stamp, to, message) in said.sends {
-            // A promise says which records it rests on.
-            let vouched = if self.level > 0 { self.vouching.upto(stamp) } else { Position(0) };
-            if let Some((node, packet)) = address(to, message, vouched) {
+            if let Some((node, mut packet)) = address(to, message) {
+                // A promise says which records it rests on.
+                packet.vouched = self.vouching.to(node, stamp, (self.level, &self.alive));
                 out.forward(stamp, node, packet);
             }
         }
         for (to, message) in said.early_sends {
-            if let Some((node, packet)) = address(to, message, Position(0)) {
+            if let Some((node, packet)) = address(to, message) {
                 self.alive.told(now, node);
                 out.send_early(node, packet); // The core argued for it.
             }
@@ -265,6 +268,7 @@ impl Node {
     }
 
     fn committed(&mut self, now: Now, id: GroupId, entries: Vec<Entry>, out: &mut Effects<Node>) {
+        self.disks.writes += 1;
         self.slide_window(now, (id, &entries), out);
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         let entries = Queue::from(entries);

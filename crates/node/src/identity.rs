@@ -9,8 +9,12 @@
 //! ends earlier was put back from a copy, or cut by damage: it lacks votes and acknowledgements that others count on.
 //!
 //! The node is told ([`Content::Disowned`]), notes it and stops; its folder does not open again. A node that was
-//! started again is on probation for the shortest election timeout: it hears nothing of Raft, so it neither votes nor
+//! just started is on probation for the shortest election timeout: it hears nothing of Raft, so it neither votes nor
 //! acknowledges, and says in each interval that it is there. Any peer that knows better has told it by then.
+//!
+//! None of this waits for a feature level, which a new cluster lacks until all its founders have met. A log that this
+//! version has begun starts with notes, and is vouched for to each peer that understands it. One that release 0.1 has
+//! begun is not before level 1: it may go back to that release, whose lives do not say where they began.
 //!
 //! What is remembered must not cost a record a message. Peers that no promise goes to hear of a log's end by one small
 //! packet per shortest election timeout, if it has moved, and all of it is noted in the log as often, if it has
@@ -19,6 +23,7 @@
 use crate::api::{Config, Event, Output};
 use crate::message::{Content, Identity, Packet, Record};
 use crate::moves::Moves;
+use crate::peers::Peers;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use protocol::Effects;
@@ -41,10 +46,9 @@ fn began(life: u64) -> Position {
     Position(life >> DRAWN)
 }
 
-/// When the probation of a life ends that begins now. Before the first, nothing was promised.
-pub(crate) fn probation(now: Now, life: u64, config: &Config) -> Instant {
-    let is_trusted = life == 1 || config.planted.is(Mutant::NoProbation);
-    if is_trusted { Instant(0) } else { now.mono + config.election.0 }
+/// When the probation of a life ends that begins now. The first is no exception: a folder may have been emptied.
+pub(crate) fn probation(now: Now, config: &Config) -> Instant {
+    if config.planted.is(Mutant::NoProbation) { Instant(0) } else { now.mono + config.election.0 }
 }
 
 /// About how long a `Base` is: beside thousands of idle groups they may be most of what is logged.
@@ -69,6 +73,8 @@ pub(crate) struct Known {
 /// What a node has said and written down of how far logs reach.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Vouching {
+    /// Whether the log has notes, so that release 0.1 will never open it.
+    is_on: bool,
     /// When this life's probation ends.
     probation: Instant,
     /// When it is next time to.
@@ -84,9 +90,13 @@ pub(crate) struct Vouching {
 }
 
 impl Vouching {
+    pub(crate) fn new(has_notes: bool) -> Vouching {
+        Vouching { is_on: has_notes, ..Vouching::default() }
+    }
+
     /// The first step of a life: until now the node was reading its log, for however long, and nobody could hear it.
-    pub(crate) fn begin(&mut self, now: Now, life: u64, config: &Config) {
-        self.probation = probation(now, life, config);
+    pub(crate) fn begin(&mut self, now: Now, config: &Config) {
+        self.probation = probation(now, config);
     }
 
     /// Whether a peer may yet say that this node has forgotten something.
@@ -98,6 +108,17 @@ impl Vouching {
     /// promise rests on them, and idle nodes would note each other's notes for ever.
     pub(crate) fn upto(&self, stamp: Position) -> Position {
         if stamp == self.notes.1 { self.notes.0 } else { stamp }
+    }
+
+    /// The same of a message to `node` with a level in force; nothing if that could not read it.
+    pub(crate) fn to(
+        &self,
+        node: NodeId,
+        stamp: Position,
+        (level, alive): (u16, &Peers),
+    ) -> Position {
+        let is_heard = level > 0 || self.is_on && alive.understands(node);
+        if is_heard { self.upto(stamp) } else { Position(0) }
     }
 }
 
@@ -212,7 +233,10 @@ impl Node {
 
     /// Tells a node in such a life that nobody hears it. If that life is over, nobody hears this either.
     fn disown(&mut self, now: Now, from: NodeId, packet: &Packet, out: &mut Effects<Node>) {
-        let deaf = self.level == 0 || self.config.planted.is(Mutant::HearRestored);
+        // Before a level, the disk that was met first may be the wrong one, and has then not outlived its probation.
+        let understands =
+            self.level > 0 || self.peers.get(&from).is_some_and(|it| it.vouched > Position(0));
+        let deaf = !understands || self.config.planted.is(Mutant::HearRestored);
         if deaf || !self.seldom(now, from) {
             return; // Release 0.1 has no ear for it.
         }
@@ -257,7 +281,7 @@ impl Node {
     /// Once in a while: says how far this log reaches to those who have heard no promise, and notes what peers have
     /// vouched for.
     pub(crate) fn vouch(&mut self, now: Now, out: &mut Effects<Node>) {
-        if self.level == 0 || now.mono < self.vouching.next {
+        if !self.vouching.is_on || now.mono < self.vouching.next.max(self.vouching.probation) {
             return;
         }
         self.vouching.next = now.mono + self.config.election.0;
@@ -268,7 +292,8 @@ impl Node {
             let me = self.identity.node;
             for node in self.cluster.nodes.others(me) {
                 let content = Content::Applying { group: crate::level::word(self.config.level) };
-                out.send(node, Packet { vouched: upto, ..self.packet(content) });
+                let vouched = self.vouching.to(node, out.reached(), (self.level, &self.alive));
+                out.send(node, Packet { vouched, ..self.packet(content) });
             }
         }
         if self.vouching.news {
@@ -282,7 +307,7 @@ impl Node {
         let vouched = self.peers.iter().map(|(node, known)| (*node, known.vouched)).collect();
         out.persist(Record::Noted { level: self.level, vouched });
         self.vouching.notes = (begin, out.reached());
-        self.vouching.news = false;
+        (self.vouching.is_on, self.vouching.news) = (true, false);
     }
 
     /// Writes anew who this node is and what it holds: what is older may go.
@@ -300,7 +325,7 @@ impl Node {
         self.logged += weight_of_base(&base);
         out.persist(base);
         self.base_at = before;
-        if self.level > 0 {
+        if self.vouching.is_on {
             self.note(out);
         }
     }

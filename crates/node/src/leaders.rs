@@ -282,6 +282,7 @@ impl Node {
         self.place_leaders_on(now);
         let holds = self.told_within() * HOLDS;
         self.leaders.peers.retain(|_, (at, _)| now.mono.since(*at) < holds);
+        self.disks.forget_older(now, holds);
         self.leaders.held.retain(|node, _| self.leaders.peers.contains_key(node));
         self.leaders.tried.retain(|_, until| *until > now.mono);
         let delay = self.measure(now, out);

@@ -36,9 +36,10 @@
 //! | | a node may leave while a move takes up all nodes; over quorums, late writes are fenced off |
 //! | 18 | entries of the third [`Edition`]; nodes that meet tell each other the time |
 //! | 19 | entries of the fourth |
+//! | 20 | nodes tell each other that their disks are short of room |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
-//! pair, before it is in force.
+//! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
 
 use crate::api::Output;
 use crate::catalog::{CATALOG_GROUP, Change, Registered, Standing};
@@ -50,7 +51,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 19;
+pub const LEVEL: u16 = 20;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -188,6 +189,8 @@ pub(crate) const FENCED_GAPS: u16 = 17;
 pub(crate) const LEAVE_AMID_MOVE: u16 = 17;
 /// And the time, as a greeting.
 pub(crate) const TIME: u16 = 18;
+/// And that a disk is short of room.
+pub(crate) const SHORTAGE: u16 = 20;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
@@ -214,7 +217,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Disowned { .. } | Content::Standing(_) | Content::Time(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
-        Content::Published { .. } | Content::Damaged { .. } => true,
+        Content::Published { .. } | Content::Damaged { .. } | Content::Shortage(_) => true,
         _ => packet.vouched > Position(0),
     }
 }

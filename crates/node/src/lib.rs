@@ -31,6 +31,7 @@
 //! | `expiry` | a leader commits the time when a key is due |
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
 //! | `repair` | a damaged replica is replaced by a new one |
+//! | `space` | a disk that fills: the log is cleaned, and writes are refused while there is room to delete |
 //! | `vacate` | what stands in a part of the log that cannot be read back is written anew |
 //! | `compaction` | when a snapshot is due, and how much log stays in memory |
 //! | `window` | which entries are recent, of all groups together |
@@ -107,6 +108,7 @@ mod salvage;
 mod seal;
 mod session;
 mod snapshot;
+mod space;
 mod spool;
 mod staging;
 mod state;
@@ -145,6 +147,7 @@ pub use replay::{Replay, ReplayError, keys_in, no_keys};
 pub use resize::Sizes;
 pub use restore::{Load, Loading};
 pub use salvage::{Loss, Salvage, Salvaged};
+pub use space::Shortage;
 pub use state::Node;
 pub use user::{KeyPattern, Rights, User};
 

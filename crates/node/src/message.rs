@@ -215,6 +215,8 @@ pub enum Content {
     Unheard,
     /// What the sender's clock shows, to a peer that it meets (`clocks`).
     Time(stdx::WallClock),
+    /// What the sender's disk has no room for (`space`).
+    Shortage(crate::Shortage),
     /// From the catalog's leader: keys over quorums change hands.
     Hand {
         /// The epoch that began the stage.
@@ -270,6 +272,7 @@ wire_enum!(Content, version 1 {
     71 => Relayed { from, to, wrapped },
     72 => Unheard,
     73 => Time(wall),
+    74 => Shortage(shortage),
 });
 
 /// What a node writes to its log.

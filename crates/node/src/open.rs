@@ -283,7 +283,8 @@ fn last_notes(
     config: &Config,
     records: &[(Position, Record)],
 ) -> Result<Option<Record>, OpenError> {
-    let mut notes = None;
+    let founds = records.is_empty() && config.invitation.is_none() && config.level > 0;
+    let mut notes = founds.then_some(Record::Noted { level: 0, vouched: Vec::new() });
     for (_, record) in records {
         match record {
             Record::Disowned { by } => return Err(OpenError::Disowned(*by)),

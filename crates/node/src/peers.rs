@@ -139,7 +139,7 @@ impl Peers {
         self.0.get(&node).map_or(0, |peer| peer.level)
     }
 
-    /// Whether a peer was started again so lately that it may not listen to Raft yet.
+    /// Whether a peer was started so lately that it may not listen to Raft yet.
     pub(crate) fn is_on_probation(&self, now: Now, node: NodeId) -> bool {
         self.0.get(&node).is_some_and(|peer| now.mono < peer.probation)
     }
@@ -213,7 +213,7 @@ impl Node {
         if reborn {
             // Perhaps with an older binary; and whatever it led, it leads no more.
             (peer.level, peer.said, peer.published) = (0, None, 0);
-            peer.probation = crate::identity::probation(now, life, &self.config);
+            peer.probation = crate::identity::probation(now, &self.config);
             self.forget_sums(from);
             self.rates.forget(from);
             self.tell(now, (from, from), |peer| Request::PeerDown { peer }, out);

@@ -78,8 +78,9 @@ pub(crate) fn rebuild(
         peers: others.peers,
         refused: Default::default(),
         outlived: Default::default(),
-        vouching: Default::default(),
-        level: others.level,
+        vouching: crate::identity::Vouching::new(others.level.is_some()),
+        level: others.level.unwrap_or(0),
+        disks: Default::default(),
         stopped: false,
         groups: Default::default(),
         census: Default::default(),
@@ -129,7 +130,8 @@ pub(crate) fn rebuild(
 #[derive(Debug, Default)]
 struct Others {
     peers: BTreeMap<NodeId, Known>,
-    level: u16,
+    /// By its newest notes.
+    level: Option<u16>,
     moves_at: Option<Position>,
     cluster_at: Option<Position>,
 }
@@ -153,7 +155,7 @@ impl Others {
             Record::Base { peers, .. } => peers.iter().for_each(|peer| self.meet(*peer)),
             Record::Peer(peer) => self.meet(*peer),
             Record::Noted { level, vouched } => {
-                self.level = *level;
+                self.level = Some(*level);
                 for (node, vouched) in vouched {
                     if let Some(peer) = self.peers.get_mut(node) {
                         peer.vouched = *vouched;

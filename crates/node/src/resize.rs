@@ -190,6 +190,7 @@ impl Node {
         let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
         if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok())
             && !self.is_stalled(now, CATALOG_GROUP)
+            && !self.disks.is_any_short()
         {
             self.gateway.surveys.known.clear(); // They will be others.
             let change = Operation::Catalog(Box::new(cut));

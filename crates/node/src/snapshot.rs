@@ -38,6 +38,8 @@ pub(crate) struct View {
     /// How many keys it has, and its time: the state goes on.
     pub(crate) keys: usize,
     pub(crate) time: WallClock,
+    /// About how many bytes all its chunks have.
+    pub(crate) size: u64,
     chunks: Chunks,
     /// Read, and not sealed yet: that takes knowing whether another follows.
     made: Option<Vec<u8>>,
@@ -209,6 +211,7 @@ impl Node {
             purpose,
             keys,
             time,
+            size: group.machine.bytes(),
             chunks,
             made,
             next,

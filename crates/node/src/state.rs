@@ -33,6 +33,7 @@ pub struct Node {
     /// Peers of which only packets of an earlier life come, and since when.
     pub(crate) outlived: BTreeMap<NodeId, Instant>,
     pub(crate) vouching: crate::identity::Vouching,
+    pub(crate) disks: crate::space::Disks,
     /// The feature level in force, durably.
     pub(crate) level: u16,
     /// Waits for its end.
@@ -191,6 +192,7 @@ impl Node {
             is_public: self.lets_anybody_in() && !self.catalog().has_users(),
             clock_ahead_ms: self.clocks.off.map_or(0, |micros| micros / 1000),
             clock_faster_ppm: self.rates.off.unwrap_or(0),
+            headroom: self.headroom(),
         }
     }
 

@@ -30,7 +30,7 @@ impl Protocol for Node {
         }
         let now = self.steady(now);
         if self.steps == 0 {
-            self.vouching.begin(now, self.identity.life, &self.config);
+            self.vouching.begin(now, &self.config);
             self.face_damage(now, out);
         }
         self.steps += 1;
@@ -46,6 +46,7 @@ impl Protocol for Node {
             Input::Request(Request::Dismissed) => self.dismissed(out),
             Input::Request(Request::Resign) => self.resign(now, out),
             Input::Request(Request::Vacate { before }) => self.vacate(now, before, out),
+            Input::Request(Request::Space(space)) => self.face_space(now, space, out),
             Input::Request(Request::Table(answer)) => self.table_answered(now, answer, out),
             Input::Deadline => self.expired(now, out),
         }
@@ -164,6 +165,7 @@ impl Node {
         packet: Packet,
         out: &mut Effects<Node>,
     ) {
+        let is_own = from == self.identity.node;
         match packet.content {
             Content::Raft { group, from: sender, to, message } => {
                 self.consensus(now, from, (group, sender, to, message), out);
@@ -199,16 +201,10 @@ impl Node {
             }
             Content::Unheard => self.hear_unheard(now, (from, by), out),
             // What a node says to itself, another cannot say for it.
-            Content::ChunkDurable { group } if from == self.identity.node => {
-                self.chunk_durable(now, group, out);
-            }
-            Content::Loaded { group, ticket } if from == self.identity.node => {
-                self.loaded(now, group, ticket, out);
-            }
-            Content::Synced if from == self.identity.node => self.leaders.pulse.returned(now),
-            Content::Applying { group } if from == self.identity.node => {
-                self.go_on(now, group, out);
-            }
+            Content::ChunkDurable { group } if is_own => self.chunk_durable(now, group, out),
+            Content::Loaded { group, ticket } if is_own => self.loaded(now, group, ticket, out),
+            Content::Synced if is_own => self.leaders.pulse.returned(now),
+            Content::Applying { group } if is_own => self.go_on(now, group, out),
             Content::ChunkDurable { .. } | Content::Loaded { .. } | Content::Synced => {}
             Content::Publish { sharded, channel, message } => {
                 self.hear_published(sharded, &channel, &message);
@@ -219,6 +215,7 @@ impl Node {
             Content::Holds { version, held } => self.hear_holds(from, (version, held), out),
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
+            Content::Shortage(shortage) => self.disks.hear(now, from, shortage),
             Content::Time(wall) => self.clocks.tell(now, from, wall),
             Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Applying { group } => self.hear_alive(now, (from, group), out),

@@ -79,20 +79,20 @@ impl Item {
     /// What its client hears if none of it is executed.
     pub(crate) fn refusal(&self, why: &str) -> Reply {
         match self {
-            Item::Exec { .. } => {
-                Reply::err(format!("EXECABORT Transaction discarded because of: {why}"))
-            }
+            Item::Exec { .. } => discarded(why),
             _ => Reply::err(why.to_string()),
         }
     }
 
-    /// Whether any of its commands may add to the state (`denyoom` in Redis' words), as a script may.
+    /// Whether any of its commands [`may_add`].
     pub(crate) fn may_add(&self) -> bool {
-        let adds = |it: &data::Spec| {
-            it.has("denyoom") || it.group == data::Group::Scripting && it.is_write()
-        };
-        self.commands().any(|args| data::lookup(args.name()).is_some_and(adds))
+        self.commands().any(|args| data::lookup(args.name()).is_some_and(may_add))
     }
+}
+
+/// Whether a command may add to the state (`denyoom` in Redis' words), as a script may.
+pub(crate) fn may_add(spec: &data::Spec) -> bool {
+    spec.has("denyoom") || spec.group == data::Group::Scripting && spec.is_write()
 }
 
 impl Keys {
@@ -209,6 +209,11 @@ impl Machine {
     pub(crate) fn in_memory(&self) -> u64 {
         self.keys().map_or(0, |keys| keys.db.in_memory())
     }
+}
+
+/// The answer to an EXEC of which nothing is executed.
+pub(crate) fn discarded(why: &str) -> Reply {
+    Reply::err(format!("EXECABORT Transaction discarded because of: {why}"))
 }
 
 /// As Redis at its `maxmemory`.
@@ -374,6 +379,8 @@ impl Node {
                 let share = limit / self.census.staging.len().max(1) as u64;
                 let limit = share.max(self.cache_limit()).max(LEAST_BACKLOG);
                 self.outruns_disk(out)
+                    || id != crate::CATALOG_GROUP
+                        && self.disks.of(self.identity.node) == crate::Shortage::Writes
                     || group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }
             _ => false,

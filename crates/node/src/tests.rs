@@ -63,6 +63,7 @@ mod scripts;
 mod seals;
 mod slices;
 mod slow;
+mod space;
 mod stalls;
 mod steps;
 mod sweep;

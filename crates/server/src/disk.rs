@@ -17,7 +17,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use storage::{Disk, DiskError, ReadAt};
-use trash::{BACKLOG, Trash};
+pub(crate) use trash::BACKLOG;
+use trash::Trash;
 
 /// Held for as long as the folder is open; its content is the pid of the owner, for the error message.
 const LOCK: &str = "lock";

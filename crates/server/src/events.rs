@@ -1,16 +1,13 @@
 //! What a node tells its operator, as lines of the log.
 
-use node::Event;
+use node::{Event, Shortage};
 use stdx::NodeId;
 use tracing::{error, info, warn};
 
 /// Says what happened to whoever reads the log.
 pub(crate) fn report(event: Event) {
     match event {
-        Event::Leader { keyspace, term, leader: Some(leader) } => {
-            info!(keyspace, term, %leader, "leader");
-        }
-        Event::Leader { keyspace, term, leader: None } => info!(keyspace, term, "no leader known"),
+        Event::Leader { keyspace, term, leader } => led(&keyspace, term, leader),
         Event::ReplicaCreated { keyspace } => info!(keyspace, "replica created"),
         Event::ReplicaDeleted { keyspace } => info!(keyspace, "replica deleted"),
         Event::Snapshot { keyspace, index, bytes, received } => {
@@ -62,6 +59,7 @@ pub(crate) fn report(event: Event) {
         ),
         Event::Disk { hangs: true } => error!("the disk hangs: nothing becomes durable here"),
         Event::Disk { hangs: false } => warn!("the disk syncs again"),
+        Event::Space { shortage, free, wanted } => space(shortage, free, wanted),
         Event::Clock { ahead_ms } => clock(ahead_ms),
         Event::ClockRate { node, faster_ppm } => clock_rate(node, faster_ppm),
         Event::SumWrong { keyspace } => {
@@ -72,6 +70,25 @@ pub(crate) fn report(event: Event) {
         }
         Event::Damaged { keyspace, place } => {
             error!(keyspace, place, "damaged: replica not served");
+        }
+    }
+}
+
+fn led(keyspace: &str, term: u64, leader: Option<NodeId>) {
+    match leader {
+        Some(leader) => info!(keyspace, term, %leader, "leader"),
+        None => info!(keyspace, term, "no leader known"),
+    }
+}
+
+fn space(shortage: Shortage, free: u64, wanted: u64) {
+    match shortage {
+        Shortage::Nothing => warn!(free, wanted, "the disk has room again"),
+        Shortage::Growth => {
+            error!(free, wanted, "the disk is short of room: delete keys, or add space");
+        }
+        Shortage::Writes => {
+            error!(free, wanted, "the disk is nearly full: flush or drop a keyspace, or add space");
         }
     }
 }

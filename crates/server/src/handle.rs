@@ -337,7 +337,16 @@ fn run<P: Served, J: Journal>(
             tokio::task::spawn_local(client::accept(listener, Rc::clone(&shard), etcd::greet));
         }
         let (rest, scrubs) = (options.scrub.unwrap_or(Duration::MAX), metrics.scrub.clone());
-        tokio::task::spawn_local(scrub::run(Rc::clone(&shard), log.scrubber(), rest, scrubs));
+        tokio::task::spawn_local(scrub::run(Rc::clone(&shard), log.keeper(), rest, scrubs));
+        if let Some(reserve) = options.disk_reserve {
+            let folder = options.dir.as_path().into();
+            tokio::task::spawn_local(crate::space::run(
+                Rc::clone(&shard),
+                log.keeper(),
+                folder,
+                reserve,
+            ));
+        }
         if let Some(listener) = sockets.http {
             let certified = options.tls.as_ref().is_some_and(|tls| tls.certified);
             http::serve(listener, (Rc::clone(&shard), certified), metrics);

@@ -3,11 +3,12 @@
 use crate::busy_poll::BusyPoll;
 use crate::clock;
 use crate::metrics::LogMetrics;
-use std::sync::mpsc;
+use std::path::Path;
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use stdx::{Duration, Position};
-use storage::{Disk, Log, Scrubbed};
+use storage::{Disk, Log, Scrubbed, Space};
 use tokio::sync::{mpsc as wakes, oneshot};
 use wire::Batch;
 
@@ -16,6 +17,7 @@ enum Order {
     Write(Job),
     Scrub(oneshot::Sender<(Scrubbed, Duration)>),
     CallRoll(oneshot::Sender<bool>),
+    Ration { folder: Arc<Path>, reserve: u64, tell: oneshot::Sender<Space> },
     End,
 }
 
@@ -44,6 +46,8 @@ pub(crate) trait Journal: Send + 'static {
     fn scrub(&mut self) -> Scrubbed;
     /// Looks for its files; whether [`Journal::scrub`] has a flaw to tell of.
     fn call_roll(&mut self) -> bool;
+    /// See [`Log::ration`]. An error is final.
+    fn ration(&mut self, free: u64, reserve: u64) -> Result<Space, String>;
 }
 
 /// Without a write for so long nobody is kept waiting by what is prepared for later.
@@ -82,12 +86,23 @@ impl<D: Disk + Send + 'static> Journal for Log<D> {
     fn call_roll(&mut self) -> bool {
         Log::call_roll(self)
     }
+
+    fn ration(&mut self, free: u64, reserve: u64) -> Result<Space, String> {
+        Log::ration(self, free, reserve).map_err(|e| e.to_string())
+    }
 }
 
-/// The end of the task that scrubs.
-pub(crate) struct Scrubber(mpsc::Sender<Order>);
+/// The end of the tasks that look after the log.
+pub(crate) struct Keeper(mpsc::Sender<Order>);
 
-impl Scrubber {
+impl Keeper {
+    /// As [`Journal::ration`], with what is free for `folder`; `None` if the thread has ended.
+    pub(crate) async fn ration(&self, folder: Arc<Path>, reserve: u64) -> Option<Space> {
+        let (tell, told) = oneshot::channel();
+        self.0.send(Order::Ration { folder, reserve, tell }).ok()?;
+        told.await.ok()
+    }
+
     /// As [`Journal::call_roll`].
     pub(crate) async fn call_roll(&self) -> bool {
         let (tell, told) = oneshot::channel();
@@ -119,7 +134,7 @@ impl LogThread {
         poll: BusyPoll,
     ) -> LogThread {
         let (orders, inbox) = mpsc::channel();
-        // At most one write is under way (the host's rule) and one piece is scrubbed, so neither channel can grow.
+        // At most one write is under way (the host's rule) and one order of each task, so neither channel can grow.
         let (answer, answers) = wakes::unbounded_channel();
         let thread = std::thread::Builder::new()
             .name(name)
@@ -133,8 +148,8 @@ impl LogThread {
         let _ = self.orders.send(Order::Write(job));
     }
 
-    pub(crate) fn scrubber(&self) -> Scrubber {
-        Scrubber(self.orders.clone())
+    pub(crate) fn keeper(&self) -> Keeper {
+        Keeper(self.orders.clone())
     }
 
     /// Ends the thread once the write under way is done, and closes the log's files.
@@ -169,6 +184,13 @@ fn run<J: Journal>(
             }
             Ok(Order::CallRoll(tell)) => {
                 let _ = tell.send(log.call_roll());
+                continue;
+            }
+            Ok(Order::Ration { folder, reserve, tell }) => {
+                match log.ration(crate::space::free(&folder), reserve) {
+                    Ok(space) => _ = tell.send(space),
+                    Err(reason) => return drop(answer.send(Err(reason))),
+                }
                 continue;
             }
             Err(mpsc::RecvTimeoutError::Timeout) => None,

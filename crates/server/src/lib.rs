@@ -16,7 +16,7 @@
 //! | `courtesy` | others have the processor first while nobody waits for the node |
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
 //! | `events` | what a node tells its operator; [`stderr`]: the thread that writes it |
-//! | `journal` | the log thread; `scrub`: when it reads the log back |
+//! | `journal` | the log thread; `scrub`: when it reads the log back; `space`: when it looks how much room there is |
 //! | `tables` | the thread of the tables on disk, and its helpers; `disk/chill`: when those are needed |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
 //! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
@@ -62,6 +62,7 @@ mod peer;
 mod scrub;
 mod shard;
 mod socket;
+mod space;
 pub mod stderr;
 mod tables;
 #[cfg(test)]

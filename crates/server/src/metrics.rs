@@ -113,6 +113,13 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
         "By how much this node's clock runs faster than most others, if leases forbid it; else 0";
     registry.register("atoll_clock_faster_ppm", help, faster);
 
+    if let Some((shortage, bytes)) = status.headroom {
+        let help = "What the disk has no room for: 0 nothing, 1 commands that add, 2 any write";
+        registry.register("atoll_disk_shortage", help, ConstGauge::new(shortage as i64));
+        let help = "How much more is free than must be for keyspaces to grow";
+        registry.register("atoll_disk_headroom_bytes", help, ConstGauge::new(bytes));
+    }
+
     let errors = Family::<ByKind, Counter>::default();
     errors.get_or_create(&ByKind { kind: "no_quorum" }).inc_by(status.no_quorum);
     errors.get_or_create(&ByKind { kind: "unknown" }).inc_by(status.unknown);

@@ -43,6 +43,8 @@ pub struct NodeOptions {
     pub busy_poll: Duration,
     /// The time between two passes that read the log back, and before the first; none: it never is.
     pub scrub: Option<Duration>,
+    /// Writes are refused so that so many bytes of the disk stay free; none: nobody looks.
+    pub disk_reserve: Option<u64>,
     /// A file whose number of milliseconds slows each sync, for tests of slow disks; none in earnest.
     pub brake: Option<PathBuf>,
 }
@@ -55,6 +57,8 @@ const MAX_CLIENTS: usize = 10_000;
 const CLOCK_ERROR: Duration = Duration::from_millis(250);
 /// Short beside the time between two starts of a node, which is when damage begins to matter.
 const SCRUB: Duration = Duration::from_secs(3600);
+/// Several segments, and more than is under way when writes begin to be refused.
+const DISK_RESERVE: u64 = 256 << 20;
 
 impl NodeOptions {
     /// The usual limits.
@@ -70,6 +74,7 @@ impl NodeOptions {
             clock_error: CLOCK_ERROR,
             busy_poll: crate::busy_poll::usual(),
             scrub: Some(SCRUB),
+            disk_reserve: Some(DISK_RESERVE),
             brake: None,
         }
     }

@@ -1,6 +1,6 @@
 //! When the log is read back ([`storage::Log::scrub`]), and who hears of a flaw.
 
-use crate::journal::Scrubber;
+use crate::journal::Keeper;
 use crate::metrics::ScrubMetrics;
 use crate::shard::{Served, Shard};
 use node::Request;
@@ -18,7 +18,7 @@ const ROLL_CALL: Duration = Duration::from_secs(5);
 /// One pass after the other, with `rest` before each, until the log ends.
 pub(crate) async fn run<P: Served>(
     shard: Rc<Shard<P>>,
-    log: Scrubber,
+    log: Keeper,
     rest: Duration,
     metrics: ScrubMetrics,
 ) {

@@ -64,6 +64,13 @@ impl<D: Disk + Send + 'static> Tables<D> {
         if !self.chill.is_cold() {
             return Ok(());
         }
+        if let [Ask::Load { needs, ahead, .. }] = asks
+            && needs.stretches.is_empty()
+            && needs.keys.len() + ahead.len() == 1
+        {
+            self.chill.fade(1); // Nothing could be read beside it, and a plan is not free.
+            return Ok(());
+        }
         self.engine.warm(asks, |warming| {
             self.chill.fade(warming.trips());
             let depth = self.chill.depth(warming.trips()).min(DEPTH);

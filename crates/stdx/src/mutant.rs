@@ -101,7 +101,7 @@ pub enum Mutant {
     HearRestored,
     /// raft: a follower commits by an index alone whatever its log holds there.
     TrustBareCommit,
-    /// node: a node that was started again votes and acknowledges before any peer could say that it has forgotten.
+    /// node: a node that was just started votes and acknowledges before any peer could say that it has forgotten.
     NoProbation,
     /// node: a new leader of the catalog changes its members by what it has applied so far.
     StewardTooSoon,

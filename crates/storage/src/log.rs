@@ -8,11 +8,13 @@ mod roster;
 mod scan;
 mod scrub;
 mod slots;
+mod space;
 mod staging;
 
 pub use error::LogError;
 pub use roster::Groups;
 pub use scrub::{Flaw, Scrubbed};
+pub use space::Space;
 
 use crate::Disk;
 use anchor::Anchor;

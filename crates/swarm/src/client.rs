@@ -125,6 +125,8 @@ pub(crate) enum Refusal {
     Unknown,
     /// Nothing was done, since it makes no sense.
     Invalid,
+    /// Not done: disks are short of room.
+    NoSpace,
 }
 
 /// What an error text means (architecture.md section 4, Answers).
@@ -133,6 +135,7 @@ pub(crate) fn refusal(text: &str) -> Result<Refusal, String> {
         "CLUSTERDOWN" => Ok(Refusal::NoQuorum),
         "TRYAGAIN" => Ok(Refusal::Later),
         "UNKNOWN" => Ok(Refusal::Unknown),
+        "OOM" | "EXECABORT" if text.contains("disk space is short") => Ok(Refusal::NoSpace),
         "ERR" | "GONE" | "CROSSSLOT" | "EXECABORT" => Ok(Refusal::Invalid),
         _ => Err(format!("an error of no known kind: {text}")),
     }

@@ -193,6 +193,7 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::Unspooled { keyspace, .. } => format!("gives up the spool of {keyspace}"),
         Event::Outrun { keyspace, .. } => format!("gives up sending a snapshot of {keyspace}"),
         Event::WitnessFull { keyspace, .. } => format!("has no room for the log of {keyspace}"),
+        Event::Space { shortage, .. } => format!("its disk is short of room for: {shortage:?}"),
         Event::Disk { hangs } => {
             format!("its disk {}", if *hangs { "hangs" } else { "syncs again" })
         }

@@ -98,6 +98,7 @@ impl Run<'_> {
             }
             Told::Leader { .. }
             | Told::Disk { .. }
+            | Told::Space { .. }
             | Told::SlowListener { .. }
             | Told::Outrun { .. }
             | Told::Unspooled { .. }
@@ -148,6 +149,7 @@ impl Run<'_> {
         let kind = match refusal(text)? {
             Refusal::NoQuorum => "answered no quorum",
             Refusal::Later => "answered try again",
+            Refusal::NoSpace => "answered no space",
             Refusal::Unknown => "answered unknown",
             Refusal::Invalid if was_refused && text.starts_with("EXECABORT") => "answered invalid",
             Refusal::Invalid if is_valid(pending) && !text.contains("needs feature level") => {

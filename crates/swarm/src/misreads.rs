@@ -3,6 +3,9 @@
 //!
 //! The bit is right again afterwards. So any node may crash at any moment of vacating, all of them at once too, and has
 //! no excuse for having forgotten anything. A start that does meet damage is the matter of `rot`.
+//!
+//! In every second of these worlds disks also seem short of room now and then:
+//! logs are cleaned and writes refused.
 
 use crate::report::Verdict;
 use crate::run::Run;
@@ -27,6 +30,21 @@ fn misread(log: &mut Log<SimDisk>, prng: &mut Prng) -> bool {
 }
 
 impl Run<'_> {
+    /// Tells a node how much room it has. While the disk `is_faulty` that changes each second.
+    pub(crate) fn ration(&mut self, node: NodeId, is_faulty: bool) {
+        const RESERVE: u64 = 1 << 30;
+        let looks = self.prng.fork(0).chance(1, 2);
+        let mut prng = self.prng.fork(node.0).fork(self.world.now().0 / 1_000_000_000);
+        let Some(log) = self.world.log_mut(node).filter(|_| looks) else {
+            return;
+        };
+        let quarters = if is_faulty { *prng.pick(&[0, 3, 6, 6, 6, 40]) } else { 40 };
+        // After an error the next write fails, and with it the node.
+        if let Ok(space) = log.ration(RESERVE / 4 * quarters, RESERVE) {
+            let _ = self.world.request(node, Request::Space(space));
+        }
+    }
+
     /// What the server's task does, once a tick. While the disk `is_faulty` it may misread.
     pub(crate) fn scrub(&mut self, node: NodeId, is_faulty: bool) -> Result<(), Verdict> {
         let prng = &mut self.prng.fork(node.0).fork(self.world.now().0);

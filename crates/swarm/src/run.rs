@@ -339,6 +339,7 @@ impl<'a> Run<'a> {
                 self.world.at(self.world.now() + TICK, Token::Tick.pack());
                 if self.setup.profile == Profile::Misreads {
                     let nodes: Vec<NodeId> = self.world.ids().collect();
+                    nodes.iter().for_each(|node| self.ration(*node, self.load));
                     nodes.into_iter().try_for_each(|node| self.scrub(node, self.load))?;
                 }
             }

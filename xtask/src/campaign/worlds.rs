@@ -105,7 +105,8 @@ impl Worlds {
                 [&MEMBERS[..], &["logs damaged", "nodes repaired", "snapshots installed"]].concat()
             }
             Worlds::Misreads => {
-                [&MEMBERS[..], &["segments vacated", "crashes amid vacating"]].concat()
+                [&MEMBERS[..], &["segments vacated", "crashes amid vacating", "answered no space"]]
+                    .concat()
             }
             Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),

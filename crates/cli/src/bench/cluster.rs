@@ -112,6 +112,9 @@ impl Cluster {
              peer = \"127.0.0.1:{peer}\"\nhttp = \"127.0.0.1:{http}\"\ntest-brake = {brake:?}\n",
             node + 1
         );
+        if !self.mounted.is_empty() {
+            text.push_str("disk-reserve = \"off\"\n"); // A write is to fail.
+        }
         if let Some(contract) = &self.contract {
             let _ = writeln!(text, "default-contract = {contract:?}");
         }

@@ -32,6 +32,16 @@ fn a_whole_file() {
 }
 
 #[test]
+fn the_reserve_of_the_disk_is_off_or_holds_some_segments() {
+    let line = |value| format!("disk-reserve = \"{value}\"\nhttp =");
+    for (value, bytes) in [("off", 0), ("2GiB", 2 << 30)] {
+        let read = Config::parse("", &GOOD.replacen("http =", &line(value), 1), Begin::Configured);
+        assert_eq!(read.unwrap().disk_reserve, Some(bytes));
+    }
+    assert!(error("http =", &line("64MiB")).contains("or a size from \"128MiB\""));
+}
+
+#[test]
 fn scrubbing_is_off_or_rests_for_a_time() {
     let line = |value| format!("scrub = \"{value}\"\nhttp =");
     let read =
@@ -78,7 +88,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
              `client`, `peer`, `http`, `etcd`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
              `requirepass`, `cluster-mode`, `pipeline-order`, \
-             `tls`, `max-value`, `max-clients`, `busy-poll`, `scrub`, \
+             `tls`, `max-value`, `max-clients`, `busy-poll`, `scrub`, `disk-reserve`, \
              `snapshot-bytes`, `test-brake`, `transfer-rate`, `memory`, \
              `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
         ),

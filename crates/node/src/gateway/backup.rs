@@ -266,6 +266,7 @@ impl Node {
         let (group, write, operation) = if args.is(2, "status") && args.len() == 4 {
             (group, false, Operation::Loaded)
         } else if args.is(2, "chunk") && args.len() >= 8 {
+            self.has_space(group, crate::Shortage::Growth)?;
             let (backup, seq) = (number(args, 4)?, number(args, 5)?);
             let time = WallClock(number(args, 6)?);
             let bytes: Vec<u8> = args.iter().skip(7).flatten().copied().collect();

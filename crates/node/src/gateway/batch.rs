@@ -120,7 +120,9 @@ impl Node {
         if !data || !data::arity_ok(spec, next) || conn.muted != super::Muted::No {
             return None;
         }
-        let Route::One(group) = self.route_of(&conn.keyspace, spec, next) else { return None };
+        let Route::One(group) = self.route_within_space(&conn.keyspace, spec, next) else {
+            return None;
+        };
         if !fits(self, group)
             || self.catalog().has_users() && !self.permits(id, spec, next)
             || self.lacks_function(spec.name, next)

@@ -137,6 +137,10 @@ impl Node {
         row("catalog_epoch", &self.catalog().epoch);
         row("feature_level", &self.level);
         row("feature_level_spoken", &self.config.level);
+        if let Some((shortage, bytes)) = self.headroom() {
+            row("disk_shortage", &(shortage as u8));
+            row("disk_headroom", &bytes);
+        }
         if let Some(id) = self.cluster.nodes.cluster() {
             row("cluster_id", &format!("{id:016x}"));
         }

@@ -232,6 +232,12 @@ impl Node {
     ) -> Result<(), Reply> {
         let sent = self.as_sent((&multi, &watches), group)?;
         if let Some(group) = group {
+            let mut commands = multi.commands.iter();
+            if let Err(Reply::Error(why)) =
+                commands.try_for_each(|it| self.has_space_for(group, it.0))
+            {
+                return Err(crate::tables::discarded(&why));
+            }
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
         let user = self.conn(id).user.clone();

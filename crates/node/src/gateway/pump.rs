@@ -228,7 +228,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let conn = &self.gateway.conns[&id];
-        match self.route_of(&conn.keyspace, spec, &args) {
+        match self.route_within_space(&conn.keyspace, spec, &args) {
             Route::Refused(_) if data::may_wait(spec, &args) && self.is_being_declared(&args) => {
                 self.wait_for_catalog(now, id, vec![args]);
                 Ok(())
@@ -270,6 +270,20 @@ impl Node {
                 Ok(())
             }
         }
+    }
+
+    /// Where a command goes, unless the disks there have no room for it.
+    #[inline]
+    pub(crate) fn route_within_space(&self, keyspace: &str, spec: &Spec, args: &Args) -> Route {
+        let route = self.route_of(keyspace, spec, args);
+        let checked = match &route {
+            Route::One(group) => self.has_space_for(*group, spec),
+            Route::Many(groups, _) => {
+                groups.iter().try_for_each(|it| self.has_space_for(it.0, spec))
+            }
+            _ => Ok(()),
+        };
+        checked.map_or_else(Route::Refused, |()| route)
     }
 
     /// A command for a `db<number>` that nobody has declared, as far as this node knows.

@@ -141,7 +141,7 @@ pub(crate) struct Quorums {
     asked: Numbered<u64, run::Part>,
     contexts: u64,
     /// The sum of the members' weights.
-    weight: u64,
+    pub(crate) weight: u64,
     /// Places in the log, and how much had been logged before them.
     marks: VecDeque<(Position, u64)>,
 }
@@ -417,7 +417,7 @@ impl Node {
         let Quorums { members, effects, said, parcels, .. } = &mut self.quorums;
         let Some(member) = members.get_mut(&id) else { return false };
         let (identity, vouching, logged) = (self.identity, &self.vouching, &mut self.logged);
-        let (info, trusts_clock, level) = (&member.info, self.clocks.is_confirmed, self.level);
+        let (info, trusts_clock, level) = (&member.info, self.clocks.is_trusted(), self.level);
         let step =
             Step { now, identity, vouching, info, logged, said, parcels, trusts_clock, level };
         let released = step.take(&mut member.core, word, effects, out);
@@ -443,6 +443,7 @@ impl Node {
         if word.brings_data() && self.outruns_disk(out) {
             return; // As if it were lost.
         }
+        self.disks.writes += u64::from(word.brings_data());
         let Some(member) = self.quorums.members.get_mut(&id) else { return }; // Not created here yet, or damaged.
         if member.info.replica == to && from == sender {
             if let Some((key, writes)) = word.asks_for().filter(|_| from != to) {

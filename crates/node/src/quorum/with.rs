@@ -31,7 +31,7 @@ impl Node {
             return Err(data::misused(spec, &command));
         }
         self.permit(now, id, spec, &command)?;
-        match self.route_of(&self.gateway.conns[&id].keyspace, spec, &command) {
+        match self.route_within_space(&self.gateway.conns[&id].keyspace, spec, &command) {
             Route::One(group) if self.quorums.holds(group) => {
                 let write = matches!(spec.run, Run::Write(_));
                 let operation = Operation::Batch(vec![Item::Command(args.clone())]);

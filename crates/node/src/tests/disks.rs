@@ -273,6 +273,74 @@ fn a_copy_is_refused_by_peers_that_have_restarted() {
     assert_eq!(trio.stops[0].0, n);
 }
 
+/// Two of three founders, which serve at level 0.
+fn without_the_last_founder() -> leaders::Cluster {
+    let mut cluster = leaders::Cluster::new(3, config);
+    cluster.crash(2);
+    cluster.down[2] = Some(SimDisk::default());
+    assert_eq!(cluster.says_at(0, "SET a old"), "+OK");
+    cluster
+}
+
+impl leaders::Cluster {
+    fn stopped(&self) -> Vec<usize> {
+        self.told.iter().filter(|(_, it)| matches!(it, Output::Stop(_))).map(|it| it.0).collect()
+    }
+}
+
+/// As in the swarm's seed 900479 at 53233ff0.
+#[test]
+fn a_copy_is_refused_before_a_new_cluster_has_a_level() {
+    for (copied, restarts) in [(0, false), (1, false), (0, true), (1, true)] {
+        let (mut cluster, knows) = (without_the_last_founder(), 1 - copied);
+        let copy = cluster.nodes[copied].as_ref().unwrap().1.disk().clone();
+        assert_eq!(cluster.says_at(knows, "SET a new"), "+OK");
+        // A leader acknowledges to nobody, and notes are not taken at once.
+        if restarts || cluster.leaders()[&DEFAULT_GROUP] == copied {
+            cluster.pass(1_000);
+        }
+        cluster.crash(copied);
+        if restarts {
+            cluster.crash(knows);
+            cluster.start(knows);
+        }
+        cluster.down[copied] = Some(copy);
+        cluster.start(copied);
+        cluster.pass(250);
+        assert_eq!((cluster.core(knows).level(), cluster.stopped()), (0, vec![copied]));
+    }
+}
+
+/// The third has never seen the disk that was lost, and the only one who has is heard late.
+#[test]
+fn an_emptied_founder_and_a_late_one_are_no_majority() {
+    for waits in (0..600).step_by(150) {
+        let mut cluster = without_the_last_founder();
+        cluster.crash(1);
+        cluster.down[1] = Some(SimDisk::default());
+        cluster.sides = vec![[NodeId(1)].into(), [NodeId(2), NodeId(3)].into()];
+        cluster.start(2);
+        cluster.pass(600 + waits);
+        cluster.start(1);
+        cluster.ask(2, "GET a");
+        cluster.pass(200);
+        cluster.sides.clear();
+        cluster.pass(95);
+        assert_eq!(cluster.stopped(), [1]);
+        cluster.pass(3_000);
+        assert_eq!(cluster.heard[2], "$3\r\nold\r\n");
+    }
+}
+
+#[test]
+fn a_leap_of_the_clock_is_withheld_before_a_new_cluster_has_a_level() {
+    let mut cluster = without_the_last_founder();
+    cluster.pass(5_000);
+    let (mut node, now) = (cluster.core(0).clone(), cluster.time());
+    let tomorrow = Now { wall: WallClock(now.wall.0 + 86_400_000_000), ..now };
+    assert_eq!([node.steady(tomorrow).wall, node.steady(tomorrow).wall], [now.wall; 2]);
+}
+
 /// Idle nodes do not write about each other: what they note is nothing that others need note.
 #[test]
 fn idle_nodes_write_nothing() {

@@ -43,6 +43,27 @@ fn features_wait_for_the_last_node() {
     assert_eq!((told, trio.stops.len()), (None, 0), "an old node heard what it does not know");
 }
 
+/// That release could not read notes, and its next life would seem to have lost what was vouched for.
+#[test]
+fn a_log_that_may_go_back_to_release_0_1_is_not_vouched_for() {
+    let mut trio = Trio::with(256 << 10, |n| Config { level: 0, ..config(n) });
+    for n in 0..2 {
+        trio.start_as(n, trio.disk(n), LEVEL);
+    }
+    assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
+    trio.turns(2_000);
+    for n in 0..2 {
+        assert!(trio.nodes[n].0.core().peers.values().all(|it| it.vouched.0 == 0));
+        let config = LogConfig { segment_bytes: 256 << 10, ..LogConfig::default() };
+        let (mut log, _) = Log::open(trio.disk(n), config).unwrap();
+        let read = crate::open::read(&mut log, |(_, record)| {
+            assert!(!matches!(record, crate::Record::Noted { .. }));
+            Ok(())
+        });
+        read.unwrap();
+    }
+}
+
 #[test]
 fn a_level_never_falls() {
     let mut trio = Trio::new();

@@ -19,11 +19,11 @@ pub(super) const SLICE: u64 = 4 << 20;
 const MOST: usize = 4096;
 
 /// Of all folders of the process: a log may need the room of a table.
-pub(super) static BACKLOG: Backlog = Backlog::new();
+pub(crate) static BACKLOG: Backlog = Backlog::new();
 
 /// What is yet to be freed.
 #[derive(Debug)]
-pub(super) struct Backlog {
+pub(crate) struct Backlog {
     counts: Mutex<Counts>,
     moved: Condvar,
 }
@@ -31,17 +31,33 @@ pub(super) struct Backlog {
 #[derive(Debug)]
 struct Counts {
     files: usize,
+    /// What they still take.
+    bytes: u64,
     /// How often room has come back.
     freed: u64,
 }
 
 impl Backlog {
     pub(super) const fn new() -> Backlog {
-        Backlog { counts: Mutex::new(Counts { files: 0, freed: 0 }), moved: Condvar::new() }
+        Backlog {
+            counts: Mutex::new(Counts { files: 0, bytes: 0, freed: 0 }),
+            moved: Condvar::new(),
+        }
     }
 
     fn counts(&self) -> MutexGuard<'_, Counts> {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// How many bytes are on their way back.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.counts().bytes
+    }
+
+    /// A file of which so many bytes were `counted` now has so many `left`.
+    fn recount(&self, counted: &mut u64, left: u64) {
+        let mut counts = self.counts();
+        counts.bytes = counts.bytes - std::mem::replace(counted, left) + left;
     }
 
     pub(super) fn add(&self) {
@@ -76,7 +92,7 @@ impl Backlog {
 
 /// Where the removed files of one folder go. Its thread begins with the first of them.
 #[derive(Debug, Default)]
-pub(super) struct Trash(Option<mpsc::SyncSender<File>>);
+pub(super) struct Trash(Option<mpsc::SyncSender<(File, u64)>>);
 
 impl Trash {
     /// Takes the last handle of a file that was removed from `folder`. Whatever fails here, the file is closed, and so
@@ -84,7 +100,15 @@ impl Trash {
     pub(super) fn put(&mut self, folder: &Path, file: File) {
         if file.metadata().is_ok_and(|it| it.len() > SLICE) {
             BACKLOG.add();
-            if self.0.get_or_insert_with(|| spawn(folder.to_path_buf())).try_send(file).is_err() {
+            let mut counted = 0;
+            BACKLOG.recount(&mut counted, to_be_freed(&file));
+            if self
+                .0
+                .get_or_insert_with(|| spawn(folder.to_path_buf()))
+                .try_send((file, counted))
+                .is_err()
+            {
+                BACKLOG.recount(&mut counted, 0);
                 BACKLOG.freed(1);
             }
         }
@@ -96,18 +120,25 @@ impl Trash {
     }
 }
 
-fn spawn(folder: PathBuf) -> mpsc::SyncSender<File> {
+/// Not its length: a table's file has holes.
+fn to_be_freed(file: &File) -> u64 {
+    file.metadata().ok().filter(|it| it.nlink() == 0).map_or(0, |it| it.blocks() * 512)
+}
+
+fn spawn(folder: PathBuf) -> mpsc::SyncSender<(File, u64)> {
     let (files, inbox) = mpsc::sync_channel(MOST);
     let _ = std::thread::Builder::new().name("trash".into()).spawn(move || {
-        let rest = |span| {
-            BACKLOG.freed(0);
-            std::thread::sleep(span);
-        };
-        for file in inbox {
+        for (file, mut counted) in inbox {
+            let rest = |span| {
+                BACKLOG.recount(&mut counted, to_be_freed(&file));
+                BACKLOG.freed(0);
+                std::thread::sleep(span);
+            };
             if let Err(error) = cut(&folder, &file, rest) {
                 tracing::warn!(folder = %folder.display(), %error, "a removed file is freed at once");
             }
             drop(file);
+            BACKLOG.recount(&mut counted, 0);
             BACKLOG.freed(1);
         }
     });

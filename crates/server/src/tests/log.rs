@@ -30,6 +30,9 @@ impl Journal for Failing {
     fn scrub(&mut self) -> storage::Scrubbed {
         storage::Scrubbed::Done
     }
+    fn ration(&mut self, _: u64, _: u64) -> Result<storage::Space, String> {
+        unreachable!("nobody asks")
+    }
     fn call_roll(&mut self) -> bool {
         false
     }

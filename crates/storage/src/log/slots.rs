@@ -37,6 +37,8 @@ pub(super) struct Slots {
     ahead: usize,
     /// So many are kept ready at most.
     spares: usize,
+    /// And the disk has room for so many.
+    room: usize,
     highest: u32,
     ready: Vec<u32>,
     /// Slots with their lengths that a start has found released. They wait for the first sync: what has released them
@@ -82,6 +84,7 @@ impl Slots {
             piece_bytes: layout::padded(config.piece_bytes.max(layout::SECTOR)),
             ahead: config.ahead.max(1),
             spares: SPARES.max(config.ahead),
+            room: usize::MAX,
             highest: 0,
             ready: Vec::new(),
             released: Vec::new(),
@@ -106,7 +109,21 @@ impl Slots {
     }
 
     fn would_keep(&self, len: u64) -> bool {
-        len == self.segment_bytes && self.ready.len() < self.spares
+        len == self.segment_bytes && self.ready.len() < self.spares.min(self.room)
+    }
+
+    /// What the slots take that are ready, or getting so.
+    pub(super) fn spare_bytes(&self) -> u64 {
+        self.ready.len() as u64 * self.segment_bytes + self.filling.map_or(0, |(_, done)| done)
+    }
+
+    /// From now on no more slots are ready than fit into `bytes`, or one.
+    pub(super) fn limit(&mut self, disk: &mut impl Disk, bytes: u64) -> Result<(), LogError> {
+        self.room = usize::try_from(bytes / self.segment_bytes).unwrap_or(usize::MAX).max(1);
+        for slot in self.ready.split_off(self.room.min(self.ready.len())) {
+            self.found_unused(disk, slot, self.segment_bytes)?;
+        }
+        Ok(())
     }
 
     /// Does without the spares that are gone.
@@ -185,7 +202,7 @@ impl Slots {
 
     /// Whether as many slots are ready as should be.
     pub(super) fn is_prepared(&self) -> bool {
-        self.filling.is_none() && self.ready.len() >= self.ahead
+        self.filling.is_none() && self.ready.len() >= self.ahead || self.ready.len() >= self.room
     }
 
     /// Whether no slot is ready, and the next has fewer zeros than the one in use has `used` bytes.

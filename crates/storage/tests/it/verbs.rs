@@ -329,3 +329,23 @@ fn a_log_that_snapshots_cut_again_and_again_needs_no_new_files() {
     let files = log.disk_mut().list().unwrap();
     assert!(*files.last().unwrap().0 < *"wal-000025", "125 segments were written: {files:?}");
 }
+
+#[test]
+fn ready_segments_yield_to_the_reserve_and_count_as_free() {
+    const SEGMENT: u64 = 4096;
+    let config = LogConfig { segment_bytes: SEGMENT, ahead: 6, ..LogConfig::default() };
+    let (mut log, _) = Log::open(SimDisk::new(), config).unwrap();
+    append(&mut log, &mut Prng::new(1), 10);
+    log.sync().unwrap();
+    let ready = |log: &mut Log<SimDisk>| {
+        while !log.is_prepared() {
+            log.maintain().unwrap();
+        }
+        log.disk_mut().list().unwrap().iter().filter(|(_, len)| *len == SEGMENT).count() as u64 - 1
+    };
+    for (reserve, kept) in [(1, 6), (3, 4), (3, 4), (9, 1), (1, 6)] {
+        let free = (10 - ready(&mut log)) * SEGMENT;
+        let space = log.ration(free, reserve * SEGMENT).unwrap();
+        assert_eq!((space.free, space.oldest_end, ready(&mut log)), (10 * SEGMENT, None, kept));
+    }
+}

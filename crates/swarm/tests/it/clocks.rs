@@ -129,6 +129,22 @@ fn a_power_failure_that_leaves_one_clock_wrong_expires_nothing_and_does_not_stop
 }
 
 #[test]
+fn a_clock_that_creeps_ahead_frees_no_value_over_quorums() {
+    let mut cluster = Cluster::with_expiries();
+    assert_eq!(cluster.ask(NodeId(1), "SET last:k v EX 600"), "+OK");
+    // One after the other: a single sound copy would hide it.
+    for node in Vec::from_iter(cluster.world.ids()) {
+        for _ in 0..15 {
+            cluster.world.apply(&Fault::ClockJump(node, 50_000_000));
+            cluster.pass(Duration::from_secs(3));
+        }
+        cluster.world.apply(&Fault::ClockJump(node, -15 * 50_000_000));
+        cluster.pass(Duration::from_secs(10));
+    }
+    cluster.shows_everywhere("$1 v");
+}
+
+#[test]
 fn a_leap_of_all_clocks_is_followed() {
     let mut cluster = Cluster::with_expiries();
     for node in Vec::from_iter(cluster.world.ids()) {

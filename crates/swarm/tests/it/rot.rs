@@ -40,7 +40,11 @@ fn planted_bugs_of_repairs_are_found() {
 
 #[test]
 fn damaged_segments_are_vacated_amid_faults() {
-    hold(0..24, &["segments vacated", "crashes amid vacating"], Options::misreads);
+    hold(
+        0..24,
+        &["segments vacated", "crashes amid vacating", "answered no space"],
+        Options::misreads,
+    );
     hold(778..779, &[], Options::misreads); // A newcomer released the only record that named its cluster.
 }
 

@@ -97,3 +97,13 @@ fn the_first_node_founds_no_second_cluster_when_its_folder_is_lost() {
     cluster.terminate();
     assert!(refused(&["serve"]).contains("holds no log. A new cluster begins by"));
 }
+
+#[test]
+fn disks_with_less_than_their_reserve_serve_reads_and_flushes() {
+    let cluster = Cluster::start("disk-reserve = \"1000000000GiB\"");
+    let mut client = cluster.client(1);
+    assert!((0..100_000).any(|_| client.text("SET k v").contains("OOM disk space is short")));
+    assert!(client.text("INFO atoll").contains("disk_shortage:2"));
+    assert_eq!(client.text("FLUSHDB"), "OK");
+    assert_eq!(client.text("DBSIZE"), "0");
+}

@@ -1,0 +1,257 @@
+//! A disk that fills: writes are refused while there is still room to delete.
+//!
+//! Replicas hold the same, so their disks fill together; and a log gets shorter only by getting longer first, since
+//! its states must be written anew. A node is told how much room it has ([`crate::Request::Space`]), and
+//!
+//! 1. cleans: when little more is free than its states take, whoever needs the oldest segment moves on (`vacate`), as
+//!    in a log-structured file system (Rosenblum and Ousterhout, section 3.3);
+//! 2. begins no snapshot that would not fit, and gives up one that no longer does;
+//! 3. tells all others when it is [short](Shortage) all the same.
+//!
+//! A gateway refuses a write if no majority of its group has room. It does so before anything is sent: a refusal in
+//! the log, as for memory, would fill the disk as well. A minority stops nobody; its nodes end when their disks are
+//! full. All this is a hint, on which no promise rests.
+
+use crate::api::Event;
+use crate::message::{Content, GroupId};
+use crate::state::Node;
+use alloc::collections::{BTreeMap, BTreeSet};
+use data::Spec;
+use protocol::Effects;
+use stdx::{Duration, Instant, NodeId, Now, Position};
+use storage::Space;
+use wire::resp::Reply;
+use wire::wire_enum;
+
+/// A log is cleaned only if it is longer than its states by this part of them: that costs so many times what was
+/// logged. As much is left for what is written meanwhile.
+const SLACK_PART: u64 = 4;
+
+/// What a node's disk has no room for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Shortage {
+    /// It has room.
+    #[default]
+    Nothing,
+    /// Commands that may add.
+    Growth,
+    /// Any write but a flush: half of the reserve is gone.
+    Writes,
+}
+
+wire_enum!(Shortage, version 1 {
+    1 => Nothing,
+    2 => Growth,
+    3 => Writes,
+});
+
+impl Shortage {
+    /// The least at which a command is refused, if it ever is.
+    fn refusing(spec: &Spec, is_over_quorums: bool) -> Option<Shortage> {
+        match spec.name {
+            "flushdb" | "flushall" if !is_over_quorums => None, // There it goes key by key.
+            _ if !spec.is_write() => None,
+            _ if crate::tables::may_add(spec) => Some(Shortage::Growth),
+            _ => Some(Shortage::Writes),
+        }
+    }
+}
+
+/// What a node knows of its own disk and of those of others.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Disks {
+    own: Option<Space>,
+    /// When it was first looked at.
+    since: Option<Instant>,
+    /// Who is short, this node too, and when that was last said.
+    short: BTreeMap<NodeId, (Shortage, Instant)>,
+    /// Groups that write a snapshot as soon as one fits.
+    pub(crate) put_off: BTreeSet<GroupId>,
+    /// Goes up when replicas are written to.
+    pub(crate) writes: u64,
+    /// Where the log ended when cleaning last began to go through it; `writes` and the size of the states then.
+    lap: (Position, (u64, u64)),
+}
+
+impl Disks {
+    pub(crate) fn of(&self, node: NodeId) -> Shortage {
+        self.short.get(&node).map_or(Shortage::Nothing, |(shortage, _)| *shortage)
+    }
+
+    /// Whether any node is short.
+    pub(crate) fn is_any_short(&self) -> bool {
+        !self.short.is_empty()
+    }
+
+    /// That a peer has room again is said once, or never if it was restarted.
+    pub(crate) fn forget_older(&mut self, now: Now, age: Duration) {
+        self.short.retain(|_, (_, at)| now.mono.since(*at) < age);
+    }
+
+    pub(crate) fn hear(&mut self, now: Now, node: NodeId, shortage: Shortage) {
+        match shortage {
+            Shortage::Nothing => self.short.remove(&node),
+            _ => self.short.insert(node, (shortage, now.mono)),
+        };
+    }
+}
+
+impl Node {
+    /// The machine has looked at the disk.
+    pub(crate) fn face_space(&mut self, now: Now, space: Space, out: &mut Effects<Node>) {
+        self.disks.own = Some(space);
+        self.mind_snapshots(space, out);
+        // After a start, entries that are not applied yet would pass for waste.
+        let has_settled =
+            now.mono.since(*self.disks.since.get_or_insert(now.mono)) > self.leaders_interval() * 2;
+        if has_settled && !self.is_ample(space) {
+            self.clean(now, space, out);
+        }
+        let me = self.identity.node;
+        let (before, shortage) = (self.disks.of(me), self.shortage(space));
+        self.disks.hear(now, me, shortage);
+        if shortage != before {
+            Node::event(
+                out,
+                Event::Space { shortage, free: space.free, wanted: self.wanted(space) },
+            );
+        }
+        if shortage.max(before) == Shortage::Nothing {
+            return;
+        }
+        for node in self.cluster.nodes.others(me) {
+            if self.alive.level(node).max(self.level) >= crate::level::SHORTAGE {
+                out.send_early(node, self.packet(Content::Shortage(shortage))); // Early: it promises nothing.
+            }
+        }
+    }
+
+    /// Bytes that it takes to write all states anew, and the same with slack.
+    fn states(&self) -> (u64, u64) {
+        let bytes =
+            self.groups().map(|(_, it)| it.machine.bytes()).sum::<u64>() + self.quorums.weight;
+        (bytes, bytes + bytes / SLACK_PART)
+    }
+
+    /// Bytes yet to be written by snapshots that are under way, and by those that a release `before` would take.
+    fn owed(&self, before: Option<Position>) -> u64 {
+        let owes = |(_, group): (GroupId, &crate::Group)| match &group.view {
+            Some(view) if group.is_writing() => view.size.saturating_sub(view.bytes),
+            _ if Some(group.oldest_record()) < before => group.machine.bytes(),
+            _ => 0,
+        };
+        self.groups().map(owes).sum()
+    }
+
+    /// How much must be free for states to grow. What the log holds counts as theirs, so that the answer is the same
+    /// before a snapshot and after it.
+    fn wanted(&self, space: Space) -> u64 {
+        let for_two = (2 * self.states().1).saturating_sub(space.live);
+        space.reserve + for_two.max(self.owed(space.oldest_end))
+    }
+
+    /// Whether there is no need to go through all groups.
+    fn is_ample(&self, space: Space) -> bool {
+        let at_most = self.census.oldest().map_or(0, |it| it.0) + self.quorums.weight;
+        space.free > 2 * (space.reserve + at_most + at_most / SLACK_PART)
+    }
+
+    fn shortage(&self, space: Space) -> Shortage {
+        // Readings waver by a segment.
+        let is_below = |bytes: u64, shortage: Shortage| {
+            let was = self.disks.of(self.identity.node) >= shortage;
+            space.free < bytes + if was { space.reserve / 4 } else { 0 }
+        };
+        if self.is_ample(space) {
+            return Shortage::Nothing;
+        }
+        let bounds = [
+            (Shortage::Writes, space.reserve / 2 + self.owed(None)),
+            (Shortage::Growth, self.wanted(space)),
+        ];
+        bounds
+            .into_iter()
+            .find(|(it, bytes)| is_below(*bytes, *it))
+            .map_or(Shortage::Nothing, |it| it.0)
+    }
+
+    fn mind_snapshots(&mut self, space: Space, out: &mut Effects<Node>) {
+        let owed = if self.is_ample(space) { 0 } else { self.owed(None) };
+        if space.free < owed + owed.min(space.reserve / 8) {
+            let writing = self.groups().filter(|(_, group)| group.is_writing());
+            for id in writing.map(|(id, _)| id).collect::<Vec<_>>() {
+                self.end_view(id);
+                self.disks.put_off.insert(id);
+            }
+        }
+        for id in core::mem::take(&mut self.disks.put_off) {
+            if self.groups.contains_key(&id) {
+                self.snapshot_now(id, out);
+            }
+        }
+    }
+
+    fn clean(&mut self, now: Now, space: Space, out: &mut Effects<Node>) {
+        let (states, with_slack) = self.states();
+        let must = space.free < 2 * space.reserve + with_slack && space.live > with_slack;
+        // While it is cheap, room is kept for a second try: what a crash leaves of a snapshot cannot be released.
+        let is_due = must || space.live > 2 * states;
+        let Some(before) = space.oldest_end.filter(|_| is_due) else { return };
+        let (Disks { lap, writes, .. }, end) = (&mut self.disks, out.reached());
+        if before > lap.0 {
+            if lap.1 == (*writes, states) {
+                return; // Sizes are estimates: an idle node must not chase its own snapshots.
+            }
+            *lap = (end, (*writes, states));
+        }
+        self.vacate(now, before, out);
+    }
+
+    /// Whether the disk has room for a snapshot of the group. A small one may take of the last: it frees much.
+    pub(crate) fn fits(&self, id: GroupId) -> bool {
+        let bytes = self.groups[&id].machine.bytes();
+        self.disks.own.is_none_or(|space| {
+            self.is_ample(space) || {
+                let owed = self.owed(None) + bytes;
+                space.free >= owed + owed.min(space.reserve / 4)
+            }
+        })
+    }
+
+    /// Refuses a command that its group's disks have no room for.
+    #[inline]
+    pub(crate) fn has_space_for(&self, group: GroupId, spec: &Spec) -> Result<(), Reply> {
+        if !self.disks.is_any_short() {
+            return Ok(());
+        }
+        Shortage::refusing(spec, self.quorums.holds(group))
+            .map_or(Ok(()), |it| self.has_space(group, it))
+    }
+
+    /// Refuses if some members are at least so short, and those left are no majority.
+    pub(crate) fn has_space(&self, group: GroupId, shortage: Shortage) -> Result<(), Reply> {
+        let Some(partition) = self.catalog().partition(group) else { return Ok(()) };
+        let nodes = partition.members.iter().map(|(_, node)| *node);
+        let (short, mut others): (Vec<NodeId>, Vec<NodeId>) =
+            nodes.partition(|node| self.disks.of(*node) >= shortage);
+        others.retain(|node| !self.is_dead(*node));
+        if short.is_empty() || 2 * others.len() > partition.members.len() {
+            return Ok(());
+        }
+        let nodes: Vec<String> = short.iter().map(NodeId::to_string).collect();
+        let remedy =
+            if shortage == Shortage::Growth { "delete keys" } else { "flush or drop a keyspace" };
+        Err(Reply::err(format!(
+            "OOM disk space is short for keyspace {} (nodes: {}): {remedy}, or add space",
+            partition.name,
+            nodes.join(", ")
+        )))
+    }
+
+    /// For `/metrics` and INFO: what this node has no room for, and by how many bytes it has more free than it wants.
+    pub(crate) fn headroom(&self) -> Option<(Shortage, i64)> {
+        let space = self.disks.own?;
+        let bytes = space.free.checked_signed_diff(self.wanted(space)).unwrap_or(i64::MAX);
+        Some((self.disks.of(self.identity.node), bytes))
+    }
+}

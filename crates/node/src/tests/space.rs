@@ -1,0 +1,237 @@
+//! Disks that fill. Each has a capacity, and a test fails as soon as the files of a log are larger.
+
+use super::leaders::Cluster;
+use super::*;
+use storage::Disk;
+
+const MIB: u64 = 1 << 20;
+const RESERVE: u64 = 2 * MIB;
+const SHORT: &str = "-OOM disk space is short for keyspace";
+
+struct Filling {
+    cluster: Cluster,
+    capacity: Vec<u64>,
+}
+
+impl Filling {
+    /// Nodes with disks of so many MiB, and a keyspace `k` on three of them.
+    fn new(mebibytes: &[u64], clauses: &str) -> Filling {
+        let count = mebibytes.len() as u64;
+        let member = |n: u64| Member { node: NodeId(n), address: address(n) };
+        let mut cluster = Cluster::new(count, move |n| Config {
+            members: (1..=count).map(member).collect(),
+            chunk_bytes: 32 << 10,
+            ..config(n)
+        });
+        cluster.does(format!("KEYSPACE CREATE k {clauses}").trim_end());
+        let mut disks =
+            Filling { cluster, capacity: mebibytes.iter().map(|it| it * MIB).collect() };
+        disks.look(600);
+        disks
+    }
+
+    fn used(&mut self, n: usize) -> u64 {
+        let Some((_, log)) = &mut self.cluster.nodes[n] else { return 0 };
+        log.disk_mut().list().unwrap().iter().map(|(_, len)| len).sum()
+    }
+
+    /// What the server does, so many times.
+    fn look(&mut self, times: usize) {
+        for _ in 0..times {
+            for n in 0..self.capacity.len() {
+                let free = self.capacity[n].checked_sub(self.used(n)).expect("a disk is full");
+                let Some((host, log)) = &mut self.cluster.nodes[n] else { continue };
+                host.request(Request::Space(log.ration(free, RESERVE).unwrap())).unwrap();
+            }
+            self.cluster.pass(5);
+        }
+    }
+
+    fn says(&mut self, line: &str) -> String {
+        self.look(1);
+        self.cluster.says_at(0, line)
+    }
+
+    /// Whether a value of 16 KiB was written; else it was refused for want of space.
+    fn sets(&mut self, key: usize) -> bool {
+        let said = self.says(&format!("SET k:{key} {}", "v".repeat(16 << 10)));
+        assert!(said == "+OK" || said.starts_with(SHORT), "{said}");
+        said == "+OK"
+    }
+
+    /// Writes new keys until one is refused even after a rest; how many.
+    fn fill(&mut self) -> usize {
+        (0..10_000).find(|key| !(0..500).any(|_| self.sets(*key))).expect("no disk holds so many")
+    }
+
+    /// Other files take all but so many bytes.
+    fn leave(&mut self, n: usize, bytes: u64) {
+        let live = self.cluster.nodes[n].as_ref().unwrap().1.live_bytes();
+        self.cluster.nodes[n].as_mut().unwrap().1.ration(0, 1 << 40).unwrap();
+        self.capacity[n] = self.used(n).max(live + bytes);
+    }
+
+    fn logs(&self) -> Vec<stdx::Position> {
+        self.cluster.nodes.iter().flatten().map(|(_, log)| log.next()).collect()
+    }
+}
+
+#[test]
+fn full_disks_refuse_what_adds_and_have_room_again_after_deletions() {
+    for clauses in [
+        "",
+        "PARTITIONS 6",
+        "TABLE disk",
+        "CONSISTENCY eventual REPLICATION quorum N=3 CONFLICT lww",
+        "CONSISTENCY linearizable REPLICATION abd N=3 R=2 W=2",
+    ] {
+        let mut disks = Filling::new(&[12; 3], clauses);
+        let keys = disks.fill();
+        assert!((200..260).contains(&keys), "{clauses}: {keys}, of 256 in 2/5 of 10 MiB");
+        assert_eq!(disks.says(&format!("GET k:{keys}")), "$-1");
+        for n in 0..3 {
+            disks.cluster.crash(n);
+            disks.cluster.start(n);
+        }
+        disks.look(600);
+        for key in 0..keys / 2 {
+            assert_eq!(disks.says(&format!("DEL k:{key}")), ":1", "{clauses}");
+        }
+        disks.look(600);
+        assert!(disks.sets(keys), "{clauses}: {:?}", disks.cluster.core(0).disks);
+        assert!(
+            (keys / 2..keys).all(|key| disks.says(&format!("GET k:{key}")).starts_with("$16384 v"))
+        );
+    }
+}
+
+/// Left to itself, that log would grow to four times the states.
+#[test]
+fn a_log_is_cleaned_so_that_writes_go_on_and_then_rests() {
+    let mut disks = Filling::new(&[12; 3], "PARTITIONS 2");
+    assert!((0..160).all(|key| disks.sets(key)));
+    assert!((0..1_200).all(|_| disks.sets(0)));
+    disks.look(1_000);
+    let before = disks.logs();
+    disks.look(500);
+    assert_eq!(disks.logs(), before);
+}
+
+#[test]
+fn a_log_that_stays_longer_than_was_estimated_is_gone_through_once() {
+    let mut cluster = Filling::new(&[12; 3], "").cluster;
+    let mut clean = || {
+        for _ in 0..100 {
+            let (host, log) = cluster.nodes[0].as_mut().unwrap();
+            let (live, oldest_end) = (100 * MIB, Some(log.next()));
+            let space = storage::Space { free: RESERVE, reserve: RESERVE, live, oldest_end };
+            host.request(Request::Space(space)).unwrap();
+            cluster.pass(20);
+        }
+        cluster.core(0).groups().map(|(_, group)| group.snapshots).sum::<u64>()
+    };
+    let once = clean();
+    assert!(once > 0 && clean() == once);
+}
+
+#[test]
+fn a_minority_without_room_stops_no_write_and_a_majority_does_at_every_node() {
+    let mut disks = Filling::new(&[100; 4], "REPLICATION raft N=3");
+    let members = &disks.cluster.core(0).catalog().get("k").unwrap().partitions[0].members;
+    let members: Vec<usize> = members.iter().map(|(_, node)| node.0 as usize - 1).collect();
+    for (short, answer) in [(members[0], "+OK"), (members[1], SHORT)] {
+        disks.leave(short, RESERVE);
+        disks.look(2);
+        (0..4).for_each(|n| assert!(disks.cluster.says_at(n, "SET k:a 1").starts_with(answer)));
+    }
+    disks.capacity[members[1]] = 100 * MIB;
+    assert!(disks.sets(0));
+    // The one that is short is needed now.
+    disks.cluster.crash(members[2]);
+    disks.look(4_000);
+    assert!(disks.cluster.says_at(members[1], "SET k:a 1").starts_with(SHORT));
+}
+
+#[test]
+fn only_what_adds_is_refused_of_a_pipeline_and_all_of_a_transaction() {
+    let mut disks = Filling::new(&[100; 3], "");
+    assert_eq!(disks.says("MSET a 1 b 2"), "+OK");
+    (0..3).for_each(|n| disks.leave(n, RESERVE));
+    disks.look(2);
+    let asked = [
+        ("STRLEN a", ":1"),
+        ("SET a 22", SHORT),
+        ("STRLEN a", ":1"),
+        ("DEL a", ":1"),
+        ("EVAL return(1) 1 a", SHORT),
+        ("EVAL_RO return(1) 1 a", ":1"),
+        ("MULTI", "+OK"),
+        ("DEL b", "+QUEUED"),
+        ("INCR a", "+QUEUED"),
+        ("EXEC", "-EXECABORT Transaction discarded because of: OOM disk space"),
+        ("EXISTS b", ":1"),
+    ];
+    disks.cluster.heard[0].clear();
+    disks.cluster.ask_all(0, &asked.map(|it| it.0));
+    disks.look(100);
+    let heard: Vec<&str> = disks.cluster.heard[0].lines().collect();
+    assert_eq!(heard.len(), asked.len());
+    assert!(heard.iter().zip(asked).all(|(said, it)| said.starts_with(it.1)), "{heard:?}");
+}
+
+#[test]
+fn where_no_snapshot_fits_none_is_begun_and_a_flush_makes_room() {
+    let mut disks = Filling::new(&[100; 3], "");
+    assert!((0..350).all(|key| disks.sets(key % 200)));
+    disks.look(600);
+    (0..3).for_each(|n| disks.leave(n, RESERVE / 3));
+    disks.look(600);
+    assert!(disks.says("DEL k:0").ends_with("flush or drop a keyspace, or add space"));
+    assert_eq!(disks.says("STRLEN k:0"), ":16384");
+    assert_eq!(disks.says("FLUSHALL"), "+OK");
+    disks.look(600);
+    assert!(disks.sets(0));
+}
+
+#[test]
+fn a_snapshot_that_fits_no_more_is_given_up_and_written_when_it_does() {
+    let mut disks = Filling::new(&[100; 3], "");
+    assert!((0..300).all(|key| disks.sets(key)));
+    disks.look(600);
+    let id = disks.cluster.core(0).catalog().get("k").unwrap().partitions[0].group;
+    assert!((0..1_000).any(|_| disks.sets(0) && disks.cluster.core(0).groups[&id].is_writing()));
+    let before = disks.cluster.core(0).groups[&id].snapshots;
+    disks.leave(0, RESERVE / 2);
+    disks.look(600);
+    assert_eq!(disks.cluster.core(0).groups[&id].snapshots, before);
+    disks.capacity[0] = 100 * MIB;
+    disks.look(600);
+    assert_eq!(disks.cluster.core(0).groups[&id].snapshots, before + 1);
+    disks.cluster.crash(0);
+    disks.cluster.start(0);
+    disks.look(600);
+    assert_eq!(disks.cluster.core(0).groups[&id].machine.keys().unwrap().db.len(), 300);
+}
+
+#[test]
+fn a_follower_without_room_takes_a_snapshot_only_when_it_has_some() {
+    let mut disks = Filling::new(&[100; 3], "");
+    disks.leave(2, RESERVE);
+    disks.cluster.crash(2);
+    assert!((0..900).all(|key| disks.sets(key % 300)));
+    disks.cluster.start(2);
+    disks.look(2_000);
+    disks.capacity[2] = 100 * MIB;
+    disks.look(2_000);
+    let mut held = disks.cluster.core(2).groups().filter_map(|(_, group)| group.machine.keys());
+    assert!(held.any(|keys| keys.db.len() == 300));
+}
+
+#[test]
+fn a_shortage_that_nobody_repeats_is_forgotten() {
+    let mut disks = Filling::new(&[100; 3], "");
+    (1..3).for_each(|n| disks.leave(n, RESERVE));
+    assert!(!disks.sets(0));
+    disks.cluster.pass(7_000);
+    assert_eq!(disks.cluster.says_at(0, "SET k:a 1"), "+OK");
+}
