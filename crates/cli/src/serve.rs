@@ -8,8 +8,11 @@ use crate::{Failure, client, memory, nodes};
 use server::{Addresses, Founds, Listeners, NodeOptions, Secured, TlsFiles};
 
 /// Segments of the log that are kept ready: with the one in use, what is written between two snapshots, and a
-/// snapshot of half as much.
-const SEGMENTS_AHEAD: usize = 6;
+/// snapshot of half as much. No more than by default: a first start waits for them.
+fn segments_ahead(options: &NodeOptions) -> usize {
+    let between = options.config.snapshot_bytes.min(nodes::SNAPSHOT_BYTES);
+    (between + between / 2).div_ceil(options.log.segment_bytes) as usize
+}
 
 pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let file = &args.config;
@@ -124,7 +127,7 @@ pub(crate) fn options(file: Config) -> NodeOptions {
     config.sizes = file.sizes;
     config.default_contract = file.default_contract;
     let mut options = NodeOptions::new(config, file.dir);
-    options.log.ahead = SEGMENTS_AHEAD;
+    options.log.ahead = segments_ahead(&options);
     options.brake = file.test_brake;
     options.tls = file.tls;
     if let Some(clock_error) = file.clock_error {

@@ -237,6 +237,10 @@ impl Cluster {
              peer = \"127.0.0.1:{peer}\"\nhttp = \"127.0.0.1:{http}\"\n{}\n",
             self.extra
         );
+        if !text.contains("snapshot-bytes") {
+            // By default each node would fill 200 MiB with zeros before it serves: seconds, for every test.
+            text.insert_str(0, "snapshot-bytes = \"16MiB\"\n");
+        }
         if node > FOUNDERS {
             let seed = self.client_address(node % FOUNDERS + 1);
             return format!("{text}seed = \"{seed}\"\n");

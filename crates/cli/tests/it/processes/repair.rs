@@ -61,7 +61,7 @@ fn logs_that_rot_while_they_are_used_are_written_anew() {
 
 #[test]
 fn logs_that_are_removed_while_they_are_used_are_written_anew() {
-    let mut cluster = Cluster::start("");
+    let mut cluster = Cluster::start("snapshot-bytes = \"128MiB\"");
     assert_eq!(cluster.client(1).text("SET k kept"), "OK");
     for node in 1..=3 {
         for slot in 1..=6 {
