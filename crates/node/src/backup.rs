@@ -225,6 +225,9 @@ impl Node {
         let group = self.groups.get_mut(&id).ok_or_else(|| refused("no replica here"))?;
         group.rounds.held_until = now.mono + Duration::from_millis(millis).min(LONGEST_HOLD);
         let index = group.machine.applied();
+        if millis > 0 {
+            group.rounds.held_at = (index, group.machine.sum());
+        }
         // Keys go on expiring, which they do in a restored keyspace as well.
         let written = if group.ticks.end == index + 1 { group.ticks.start - 1 } else { index };
         Ok(rows([("index", Reply::int(index)), ("written", Reply::int(written))]))
@@ -299,12 +302,16 @@ impl Node {
             (end.index, end.term) = (entry.index, entry.term);
             Logged { index: entry.index, term: entry.term, payload }.encode(&mut bytes);
         }
+        // The entries may be right and the state that they are added to wrong: it came from a replica that differed.
+        let sums = [(applied, group.machine.sum()), group.rounds.held_at];
+        let sum = sums.iter().find(|it| it.0 == upto).map(|it| Reply::bulk(it.1.to_string()));
         Ok(rows([
             ("index", Reply::int(end.index)),
             ("term", Reply::int(end.term)),
             ("tail", Reply::bulk(end.tail.to_string())),
             ("time", Reply::int(group.machine.time().0)),
             ("upto", Reply::int(upto)),
+            ("sum", sum.unwrap_or(Reply::Null)),
             ("chunk", Reply::Bulk(bytes.into())),
         ]))
     }

@@ -25,6 +25,7 @@ mod place;
 mod plan;
 mod preflight;
 mod reshard;
+mod room;
 mod shared;
 mod users;
 mod witness;
@@ -38,6 +39,7 @@ pub use nodes::{NodeChange, Nodes, Registered, Standing};
 pub use plan::Planned;
 pub(crate) use reshard::Stray;
 pub use reshard::{Cut, Handover, Reshard};
+pub(crate) use room::Room;
 pub(crate) use shared::{NOTIFY, Shared};
 pub(crate) use witness::witness_zone;
 

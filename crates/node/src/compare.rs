@@ -16,6 +16,7 @@
 //! tells the leader, who would not ask again while nothing is written.
 
 mod rebuild;
+mod vetting;
 
 use crate::api::Event;
 use crate::group::Group;
@@ -23,10 +24,11 @@ use crate::machine::Machine;
 use crate::message::{Content, GroupId};
 use crate::proposal::{Outcome, Session};
 use crate::state::{Node, Timer};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use protocol::{Effects, Input};
 use rebuild::Rebuild;
-use stdx::{Duration, Instant, Mutant, NodeId, Now};
+use stdx::{Duration, Mutant, NodeId, Now};
+use vetting::Vetting;
 
 /// How often replicas are compared.
 pub(crate) const PERIOD: Duration = Duration::from_secs(10);
@@ -34,18 +36,6 @@ pub(crate) const PERIOD: Duration = Duration::from_secs(10);
 const SLICE: usize = 10_000;
 /// At how many groups.
 const GROUPS: usize = 8;
-/// How long a move waits for sums at first, in election timeouts; and how often it asks, while those that came decide
-/// nothing. Each time it waits twice as long: a replica may be far behind with applying.
-const VETTING: (u32, u8) = (3, 4);
-
-/// A leader compares the replicas before a move changes the voters.
-#[derive(Clone, Copy, Debug, Default)]
-struct Vetting {
-    /// Its term, and the move's epoch.
-    cause: (u64, u64),
-    asked: u8,
-    until: Instant,
-}
 
 /// What a group knows about its replicas being equal.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +50,10 @@ pub(crate) struct Compared {
     /// As the leader: no sum has a majority. A copy of this state must not come to decide it.
     pub(crate) is_disputed: bool,
     vetting: Vetting,
+    /// As the leader: the nodes that were told that they differ, and have not given its own sum since.
+    wrong: BTreeSet<NodeId>,
+    /// It was rebuilt, and a start would still bring back what it had before.
+    pub(crate) is_unsaved: bool,
     /// This replica is not what a majority is.
     pub(crate) quarantined: bool,
     /// The state that it will have instead.
@@ -77,7 +71,13 @@ impl Node {
             self.ask_for_sums(now, id, out);
             self.tell_revised(id, out);
             self.rebuild(now, id, out); // In quarantine, and refused the last time.
-            let open = |it: &Group| it.is_quarantined() || it.compares() || it.compared.is_revised;
+            if self.groups.get(&id).is_some_and(|group| group.compared.is_unsaved) {
+                self.snapshot_now(id, out); // Something was in the way.
+            }
+            let open = |it: &Group| {
+                let Compared { quarantined, is_revised, is_unsaved, .. } = it.compared;
+                quarantined || is_revised || is_unsaved || it.compares()
+            };
             if self.groups.get(&id).is_some_and(|group| open(group)) {
                 self.census.unsettled.insert(id);
             }
@@ -112,37 +112,6 @@ impl Node {
         let (index, sum) = (group.machine.applied(), group.machine.sum());
         // Early: it speaks of committed state.
         out.send_early(leader, self.packet(Content::Sum { group: id, index, sum }));
-    }
-
-    /// Whether the move of this epoch may change who votes. The replicas are compared first: a new leader knows of no
-    /// dispute, and a replica that was started again not of its quarantine.
-    pub(crate) fn vet(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        epoch: u64,
-        out: &mut Effects<Node>,
-    ) -> bool {
-        let group = &self.groups[&id];
-        let (cause, Compared { vetting, sums, .. }) = ((group.raft.term(), epoch), &group.compared);
-        let asked = if vetting.cause == cause { vetting.asked } else { 0 };
-        let owes = |node: &NodeId| !sums.contains_key(node) && self.can_judge(now, id, *node);
-        if group.raft.voters().len() == 1 || asked > 0 && !group.judges().iter().any(owes) {
-            return true;
-        }
-        if asked > 0 && now.mono < vetting.until {
-            return false;
-        }
-        let is_right =
-            group.right_sum().is_some_and(|it| sums.get(&self.identity.node) == Some(&it));
-        if asked > 0 && is_right || asked == VETTING.1 {
-            return true;
-        }
-        let until = now.mono + self.config.election.1 * (VETTING.0 << asked);
-        self.groups.get_mut(&id).expect("led here").compared.vetting =
-            Vetting { cause, asked: asked + 1, until };
-        self.ask_for_sums(now, id, out);
-        false
     }
 
     /// Whether a sum may be expected of the replica on `node`.
@@ -201,7 +170,10 @@ impl Node {
             return;
         }
         group.compared.due = None;
-        if group.machine.applied() == index {
+        // A learner's sum lets it vote.
+        let is_premature =
+            group.compared.is_unsaved && !group.raft.configuration().votes(group.info.replica);
+        if group.machine.applied() == index && !is_premature {
             group.compared.is_revised = false;
             let sum = group.machine.sum();
             let content = Content::Sum { group: id, index, sum };
@@ -228,10 +200,16 @@ impl Node {
         self.census.unsettled.insert(id); // It may have come unasked.
         let sums = group.compared.sums.clone();
         let keyspace = group.info.keyspace.name.clone();
+        let agrees = |node: &NodeId| sums.get(node).is_some_and(|it| Some(it) == sums.get(&me));
+        group.compared.wrong.retain(|node| !agrees(node));
         match group.right_sum() {
             Some(right) => {
+                let wrong = sums.iter().filter(|(_, sum)| **sum != right).map(|(node, _)| node);
+                group.compared.wrong.extend(wrong.clone());
                 group.compared.is_disputed = false;
-                for (node, _) in sums.iter().filter(|(_, sum)| **sum != right) {
+                // Nobody could lead in place of an only voter: its turn comes when the others vote.
+                let is_alone = group.raft.voters().iter().eq([group.info.replica]);
+                for node in wrong.filter(|node| **node != me || !is_alone) {
                     if *node == me {
                         self.quarantine(now, id, index, out);
                     } else {

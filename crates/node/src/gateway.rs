@@ -64,6 +64,7 @@ mod slow;
 mod spread;
 mod stats;
 mod tracking;
+mod writes;
 
 #[cfg(test)]
 pub(crate) use explain::predict;
@@ -84,8 +85,8 @@ use wire::resp::{Args, Reply, Version};
 pub(crate) struct Gateway {
     pub(crate) conns: Numbered<ConnId, Conn>,
     pub(crate) ops: Numbered<u64, Op>,
-    /// The writes among `ops`, by group: the first of a group is its low-water mark.
-    pub(crate) writes: BTreeSet<(GroupId, u64)>,
+    /// The writes among `ops`.
+    writes: writes::Writes,
     /// When which connection's request must be answered with an error.
     pub(crate) deadlines: BTreeSet<(Instant, ConnId)>,
     /// Connections that wait for the catalog to move.
@@ -350,11 +351,7 @@ impl Gateway {
     /// Every request has its owner, every wait its deadline.
     pub(crate) fn check(&self) {
         assert!(self.ready.is_empty(), "a connection with work was left behind");
-        assert!(self.writes.len() <= self.ops.len(), "a write that is no request");
-        if let Some((group, number)) = self.writes.first() {
-            let op = self.ops.get(number).expect("every write is a request");
-            assert!(op.write && op.group == *group, "a write under another's name");
-        }
+        self.writes.check(&self.ops);
         if let Some((_, conn)) = self.deadlines.first() {
             let conn = self.conns.get(conn).expect("deadlines belong to connections");
             assert!(conn.busy.is_some(), "a deadline for nothing");

@@ -69,6 +69,8 @@ pub(crate) struct Rounds {
     shortest: Option<Duration>,
     /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
     pub(crate) held_until: Instant,
+    /// Where the state was when that was asked for, and its sum.
+    pub(crate) held_at: (u64, u64),
     /// While a learner catches up.
     chase: Option<Box<Chase>>,
     /// What the node itself has proposed since the last commit.

@@ -11,15 +11,16 @@
 //! that has caught up, never while members change; [`MOST`] groups at most in an interval. One that would not go is
 //! left alone for a while, since a group takes no writes while it is handed over; and a node that won nothing of what
 //! it was given is passed over, twice as long each time: it may reach nobody but this one. An operator's word
-//! (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys (`reshard`).
+//! (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys (`reshard`) or for a
+//! follower.
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
 //! than a heartbeat's interval and [`TIMES`] as long as at the best half of its peers, for [`SURE`] intervals in a
 //! row; and is so until it was not for [`HEALED`]. If all disks are slow, nobody is. To write nothing heals nobody: one
 //! in doubt writes a note to find out. An engine of tables that has been silent for an interval counts as
-//! such a disk. One whose clock is wrong counts as slow (`clocks`); so does one that is about to be stopped, which
-//! hands over all at once ([`Node::resign`]).
+//! such a disk. One whose clock is wrong counts as slow (`clocks`); so does one whose disk is nearly full (`space`),
+//! and one that is about to be stopped, which hands over all at once ([`Node::resign`]).
 //!
 //! A node that stands still again and again (a quota of processor time, swap) may be quick whenever it looks. It sees
 //! that by its timers, which are late, and adds what a message waits on average for it to run again.
@@ -293,7 +294,8 @@ impl Node {
         self.look_at_rates(now, holds, out);
         self.rates.speaks(now);
         let slow = self.leaders.slow && !planted.is(Mutant::IgnoreSlowness);
-        let slow = slow || self.clocks.off.is_some() || self.leaders.resigned;
+        let is_short = self.disks.of(me) == crate::Shortage::Writes;
+        let slow = slow || is_short || self.clocks.off.is_some() || self.leaders.resigned;
         let sending = self.sending(&self.leaders.sending, self.leaders_interval());
         self.leaders.sending.clone_from(&sending);
         let (zone, clock) = (self.config.zone.clone(), self.clocks.reading(now));
@@ -305,6 +307,7 @@ impl Node {
                 self.alive.told(now, node);
                 // Early: a hint that promises nothing.
                 out.send_early(node, self.packet(Content::Standing(standing.clone())));
+                self.tell_capacity(node, out);
                 if self.level >= crate::level::INTRODUCE {
                     out.send_early(node, self.packet(own.clone()));
                 }
@@ -465,7 +468,8 @@ impl Node {
             return None;
         }
         // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.
-        let is_copied = self.is_copied(id) && !planted.is(Mutant::UprootCopy);
+        let is_copied = self.is_copied(id) || group.raft.is_filling(now.mono);
+        let is_copied = is_copied && !planted.is(Mutant::UprootCopy);
         let stays = group.chosen || self.is_new_leader(now, group) || is_copied;
         if stays && !mine.slow && !planted.is(Mutant::OverruleOperator) {
             return None;

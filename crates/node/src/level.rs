@@ -37,6 +37,7 @@
 //! | 18 | entries of the third [`Edition`]; nodes that meet tell each other the time |
 //! | 19 | entries of the fourth |
 //! | 20 | nodes tell each other that their disks are short of room |
+//! | 21 | and how much those could hold |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -51,7 +52,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 20;
+pub const LEVEL: u16 = 21;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -191,6 +192,8 @@ pub(crate) const LEAVE_AMID_MOVE: u16 = 17;
 pub(crate) const TIME: u16 = 18;
 /// And that a disk is short of room.
 pub(crate) const SHORTAGE: u16 = 20;
+/// And how much it could hold.
+pub(crate) const CAPACITY: u16 = 21;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.
@@ -217,7 +220,8 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Disowned { .. } | Content::Standing(_) | Content::Time(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
-        Content::Published { .. } | Content::Damaged { .. } | Content::Shortage(_) => true,
+        Content::Published { .. } | Content::Damaged { .. } => true,
+        Content::Shortage(_) | Content::Capacity(_) => true,
         _ => packet.vouched > Position(0),
     }
 }

@@ -217,6 +217,8 @@ pub enum Content {
     Time(stdx::WallClock),
     /// What the sender's disk has no room for (`space`).
     Shortage(crate::Shortage),
+    /// How many bytes of states, those that it has included, the sender's disk could hold without one.
+    Capacity(u64),
     /// From the catalog's leader: keys over quorums change hands.
     Hand {
         /// The epoch that began the stage.
@@ -273,6 +275,7 @@ wire_enum!(Content, version 1 {
     72 => Unheard,
     73 => Time(wall),
     74 => Shortage(shortage),
+    75 => Capacity(bytes),
 });
 
 /// What a node writes to its log.

@@ -132,7 +132,7 @@ impl Node {
     }
 
     /// Takes a replica out of memory; who was waiting to read it.
-    fn drop_replica(&mut self, id: GroupId, out: &mut Effects<Node>) -> Vec<Asker> {
+    pub(crate) fn drop_replica(&mut self, id: GroupId, out: &mut Effects<Node>) -> Vec<Asker> {
         assert_ne!(id, CATALOG_GROUP, "every node holds the catalog");
         self.give_up_rebuild(id, out);
         let lost = self.damaged.remove(&id).map(|lost| lost.info);
@@ -206,7 +206,7 @@ impl Node {
             other => matches!(other, Some(Step::HandOver(_))),
         };
         // From the first step on, so that the sums come while learners catch up.
-        if step.is_some() && !self.vet(now, id, it.epoch, out) && decides {
+        if step.is_some() && !self.vet(now, id, it, out) && decides {
             return;
         }
         match step {
@@ -271,6 +271,11 @@ impl Move {
         let now = raft.configuration();
         let new: NodeSet = to.iter().filter(|id| !from.contains(*id)).collect();
         let none = NodeSet::new();
+        // What a crash brought back would be the only copy.
+        let is_heir = to.iter().eq([group.info.replica]) && self.stage == Stage::Underway;
+        if is_heir && group.compared.is_unsaved {
+            return None;
+        }
         if now.voters == to {
             return Some(Step::Settle);
         }

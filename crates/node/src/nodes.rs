@@ -205,7 +205,11 @@ impl Node {
         if catalog.register().iter().any(|(node, it)| it.disk.is_none() && up(node)) {
             return None; // A founder is about to say in which zone it stands.
         }
-        if let Some(next) = catalog.next_move(&up) {
+        let room = self.room();
+        if let Some(next) = catalog.next_move(&up, &room) {
+            if next.to.iter().any(|node| up(*node) && self.awaits_capacity(*node)) {
+                return None;
+            }
             let (name, nodes, register) = (next.name, next.to, catalog.register().version());
             return Some(match self.level >= crate::level::AS_PLANNED {
                 true => Change::MoveAsPlanned { name, nodes, register },
@@ -222,7 +226,7 @@ impl Node {
         }
         let rests = !catalog.is_busy(&|_| true);
         // Not while it waits for a node: a newcomer may be known before it is heard.
-        let is_even = || catalog.next_move(&|_| true).is_none();
+        let is_even = || catalog.next_move(&|_| true, &room).is_none();
         let over = rests && catalog.register().is_balancing() && is_even();
         over.then_some(Change::Nodes(match self.level >= crate::level::ZONES.0 {
             true => NodeChange::Balanced { epoch: catalog.epoch },

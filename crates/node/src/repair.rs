@@ -108,7 +108,8 @@ impl Node {
         }
     }
 
-    /// The replicas that are damaged here, and that the catalog still counts on.
+    /// The replicas that the catalog still counts on, and that are damaged here; or were deleted, by a catalog that
+    /// differed from the others.
     fn unreported(&self) -> Vec<NodeId> {
         let is_news = |info: &&Replica| {
             let partition = self.catalog().partition(info.group);
@@ -116,7 +117,15 @@ impl Node {
                 && partition.is_some_and(|it| it.counts_on(info.replica))
                 && !self.config.planted.is(Mutant::HideDamage)
         };
-        self.damaged().filter(is_news).map(|info| info.replica).collect()
+        let missed = self.moves.gone.keys().filter_map(|id| {
+            let (keyspace, partition) = self.catalog().served_by(*id)?;
+            let replica = partition.replica_on(self.identity.node)?;
+            let is_missed = self.moves.is_gone(*id, replica) && partition.counts_on(replica);
+            let is_held =
+                self.groups.contains_key(id) || is_leaderless(keyspace.contract.replication);
+            (is_missed && !is_held).then_some(replica)
+        });
+        self.damaged().filter(is_news).map(|info| info.replica).chain(missed).collect()
     }
 
     /// A node says which of its replicas are damaged.

@@ -305,6 +305,7 @@ impl Node {
         group.kept = Kept::new(first, logged);
         (group.meanwhile, group.redone) = (group.raft.log_bytes(), 0);
         group.backed_up = group.backed_up.min(BackedUp::Asked);
+        group.compared.is_unsaved = false;
         self.census.weigh(id, group);
         self.release_log(out);
     }
@@ -365,7 +366,9 @@ impl Node {
         {
             self.end_view(id); // Of an older transfer, which is over.
         }
-        if !has_view && !self.has_room_to_send(id, to) {
+        let node = self.groups[&id].info.keyspace.node_of(to);
+        let is_vain = node.is_some_and(|it| self.takes_no_snapshot(id, it));
+        if !has_view && (is_vain || !self.has_room_to_send(id, to)) {
             return; // Not in line either, where it would keep the group from its own snapshots.
         }
         // Later than at its first chunk the view is gone: the core starts over.

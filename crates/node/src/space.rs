@@ -6,15 +6,17 @@
 //! 1. cleans: when little more is free than its states take, whoever needs the oldest segment moves on (`vacate`), as
 //!    in a log-structured file system (Rosenblum and Ousterhout, section 3.3);
 //! 2. begins no snapshot that would not fit, and gives up one that no longer does;
-//! 3. tells all others when it is [short](Shortage) all the same.
+//! 3. tells all others when it is [short](Shortage) all the same, and how much it could hold, so that no more is
+//!    moved to it ([`Room`]).
 //!
 //! A gateway refuses a write if no majority of its group has room. It does so before anything is sent: a refusal in
 //! the log, as for memory, would fill the disk as well. A minority stops nobody; its nodes end when their disks are
 //! full. All this is a hint, on which no promise rests.
 
 use crate::api::Event;
+use crate::catalog::{CATALOG_GROUP, Room};
 use crate::message::{Content, GroupId};
-use crate::state::Node;
+use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Spec;
 use protocol::Effects;
@@ -26,6 +28,11 @@ use wire::wire_enum;
 /// A log is cleaned only if it is longer than its states by this part of them: that costs so many times what was
 /// logged. As much is left for what is written meanwhile.
 const SLACK_PART: u64 = 4;
+
+/// How many bytes of states so many of a disk are enough for.
+pub(crate) fn as_states(bytes: u64) -> u64 {
+    bytes / (2 * (SLACK_PART + 1)) * SLACK_PART
+}
 
 /// What a node's disk has no room for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,6 +72,10 @@ pub(crate) struct Disks {
     since: Option<Instant>,
     /// Who is short, this node too, and when that was last said.
     short: BTreeMap<NodeId, (Shortage, Instant)>,
+    /// How many bytes of states others could hold, and when they said so.
+    capacities: BTreeMap<NodeId, (u64, Instant)>,
+    /// Whether the snapshots under way need nearly all the room that is left.
+    is_tight: bool,
     /// Groups that write a snapshot as soon as one fits.
     pub(crate) put_off: BTreeSet<GroupId>,
     /// Goes up when replicas are written to.
@@ -86,6 +97,11 @@ impl Disks {
     /// That a peer has room again is said once, or never if it was restarted.
     pub(crate) fn forget_older(&mut self, now: Now, age: Duration) {
         self.short.retain(|_, (_, at)| now.mono.since(*at) < age);
+        self.capacities.retain(|_, (_, at)| now.mono.since(*at) < age);
+    }
+
+    pub(crate) fn hear_capacity(&mut self, now: Now, node: NodeId, bytes: u64) {
+        self.capacities.insert(node, (bytes, now.mono));
     }
 
     pub(crate) fn hear(&mut self, now: Now, node: NodeId, shortage: Shortage) {
@@ -110,6 +126,11 @@ impl Node {
         let me = self.identity.node;
         let (before, shortage) = (self.disks.of(me), self.shortage(space));
         self.disks.hear(now, me, shortage);
+        self.disks.is_tight =
+            shortage == Shortage::Writes && self.groups().any(|(_, it)| it.is_writing());
+        if shortage == Shortage::Writes && before != shortage {
+            self.timers.no_later(Timer::Leaders, now.mono); // Who leads cannot hold back.
+        }
         if shortage != before {
             Node::event(
                 out,
@@ -216,6 +237,46 @@ impl Node {
                 space.free >= owed + owed.min(space.reserve / 4)
             }
         })
+    }
+
+    /// Whether a follower takes no entries until this node's snapshots are written. The others go on without it; were
+    /// it to give one up, what it has written of it would be in the way of the next.
+    pub(crate) fn stays_behind(&self, id: GroupId) -> bool {
+        self.disks.is_tight && id != CATALOG_GROUP && self.has_space(id, Shortage::Writes).is_ok()
+    }
+
+    /// Whether a node takes no snapshot of the group. A view for it would only keep its leader from cleaning.
+    pub(crate) fn takes_no_snapshot(&self, id: GroupId, node: NodeId) -> bool {
+        id != CATALOG_GROUP && self.disks.of(node) == Shortage::Writes
+    }
+
+    /// With so many bytes of states it would have just what is [wanted](Node::wanted).
+    fn capacity(&self) -> Option<u64> {
+        let Space { free, live, reserve, .. } = self.disks.own?;
+        Some(as_states(free.saturating_add(live).saturating_sub(reserve)))
+    }
+
+    pub(crate) fn tell_capacity(&self, to: NodeId, out: &mut Effects<Node>) {
+        if let Some(bytes) = self.capacity().filter(|_| self.level >= crate::level::CAPACITY) {
+            out.send_early(to, self.packet(Content::Capacity(bytes))); // Early: it promises nothing.
+        }
+    }
+
+    /// Whether a peer has yet to say how much it holds, and before that how much it could.
+    pub(crate) fn awaits_capacity(&self, node: NodeId) -> bool {
+        let is_told = self.disks.own.is_some() && self.level >= crate::level::CAPACITY;
+        is_told && node != self.identity.node && !self.leaders.held.contains_key(&node)
+    }
+
+    /// What placement has to know of disks.
+    pub(crate) fn room(&self) -> Room {
+        let others = self.disks.capacities.iter().map(|(node, (bytes, _))| (*node, *bytes));
+        let capacities = others.chain(self.capacity().map(|it| (self.identity.node, it))).collect();
+        let sizes = self
+            .catalog()
+            .partitions()
+            .filter_map(|(_, it)| Some((it.group, self.bytes_of(it).max(self.bytes_told(it))?)));
+        Room { capacities, sizes: sizes.collect() }
     }
 
     /// Refuses a command that its group's disks have no room for.

@@ -99,9 +99,11 @@ impl Node {
     /// All that follows from what the cores were given.
     fn follow_up(&mut self, now: Now, out: &mut Effects<Node>) {
         self.settle(now, out);
+        self.leave(now, out); // Before a client that has waited in vain goes on.
         self.pump_all(now, out);
         self.shed(out);
         self.leave(now, out);
+        self.submit_freed(now, out);
         self.tend(now, out);
         self.sweep(now);
         if self.stopped {
@@ -216,6 +218,7 @@ impl Node {
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
             Content::Shortage(shortage) => self.disks.hear(now, from, shortage),
+            Content::Capacity(bytes) => self.disks.hear_capacity(now, from, bytes),
             Content::Time(wall) => self.clocks.tell(now, from, wall),
             Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Applying { group } => self.hear_alive(now, (from, group), out),

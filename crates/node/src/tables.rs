@@ -371,6 +371,7 @@ impl Node {
             raft::Message::Append { entries, .. } => {
                 let is_full = group.queue.bytes() as u64 > limit
                     || self.outruns_disk(out)
+                    || self.stays_behind(id)
                     || group.is_being_rebuilt() && self.has_enough_to_rebuild(id);
                 is_full && !entries.is_empty()
             }
@@ -379,8 +380,7 @@ impl Node {
                 let share = limit / self.census.staging.len().max(1) as u64;
                 let limit = share.max(self.cache_limit()).max(LEAST_BACKLOG);
                 self.outruns_disk(out)
-                    || id != crate::CATALOG_GROUP
-                        && self.disks.of(self.identity.node) == crate::Shortage::Writes
+                    || self.takes_no_snapshot(id, self.identity.node)
                     || group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }
             _ => false,

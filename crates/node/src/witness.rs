@@ -2,7 +2,8 @@
 //! it passes over what is committed, so its snapshots are a few bytes, and all they do is let the log go.
 //!
 //! What it keeps for a replica that is away counts towards the node's ceiling of memory. There it takes no more
-//! entries: writes stop rather than rest on one disk.
+//! commands: writes stop rather than rest on one disk. It does take a new leader's log up to its first entry, without
+//! which that serves no reads; changes of members; and what overwrites entries of its own.
 
 use crate::api::Event;
 use crate::contract::TableKind;
@@ -58,7 +59,7 @@ impl Node {
         message: &mut raft::Message,
         out: &mut Effects<Node>,
     ) -> bool {
-        let raft::Message::Append { entries, commit, .. } = message else { return false };
+        let raft::Message::Append { term, entries, commit, .. } = message else { return false };
         let is_full = self.is_full();
         let group = self.groups.get_mut(&id).expect("it has a message");
         let bytes = group.raft.bytes_in_memory() as u64;
@@ -68,9 +69,14 @@ impl Node {
             Node::event(out, Event::WitnessFull { keyspace, bytes });
         }
         if is_full {
-            entries.clear();
+            let is_needed = |it: &raft::Entry| {
+                crate::backup::command(it).is_none()
+                    || it.term < *term
+                    || group.raft.term_at(it.index).is_some_and(|own| own != it.term)
+            };
+            entries.truncate(entries.iter().rposition(is_needed).map_or(0, |last| last + 1));
         }
-        is_full && *commit <= group.raft.commit_index()
+        is_full && entries.is_empty() && *commit <= group.raft.commit_index()
     }
 
     /// Gives the core a snapshot for the witness `to`: one chunk, of no view, that says how far this replica is.

@@ -131,7 +131,7 @@ impl Raft {
     ) -> Handled {
         if let Err(reason) = self.admit_change(now, &voters, &learners) {
             if reason == Refusal::NotStored {
-                self.wait_for_voters(now);
+                self.wait_for_voters(now, &voters);
             }
             // Early: a refusal promises nothing.
             out.output_early(Output::ChangeRefused { context, reason });

@@ -29,6 +29,18 @@ impl Raft {
         self.leads()?.spooled
     }
 
+    /// Whether a follower that answers is amid a snapshot or the spool: under another leader it would begin anew.
+    pub fn is_filling(&self, now: Instant) -> bool {
+        let is_filled = |it: &Progress| match &it.flow {
+            Flow::Snapshot(transfer) => transfer.seq > 0,
+            _ => self
+                .spooled()
+                .is_some_and(|from| (from..self.log.base().index).contains(&it.matched)),
+        };
+        let mut followers = self.leads().into_iter().flat_map(|it| it.followers.values());
+        followers.any(|it| now.since(it.heard) < self.config.election.1 && is_filled(it))
+    }
+
     /// Whether what `peer` lacks goes to the spool. Not for a witness, whose snapshot is a mark and no more.
     pub(crate) fn spools_for(&self, peer: NodeId) -> bool {
         self.config.spools && !self.is_witness(peer)

@@ -92,9 +92,14 @@ impl Raft {
         known.stored = known.stored.max(stored);
     }
 
-    /// A change was refused for rule 3, and is likely to be asked for again.
-    pub(crate) fn wait_for_voters(&mut self, now: Instant) {
+    /// A change was refused for rule 3, and is likely to be asked for again. Nobody waits for `voters` that are silent.
+    pub(crate) fn wait_for_voters(&mut self, now: Instant, voters: &NodeSet) {
         assert!(self.is_settled(), "a change is asked about within another");
+        let full: NodeSet =
+            self.heard_lately(now).iter().filter(|id| !self.is_witness(*id)).collect();
+        if voters.overlap(&full) < protocol::quorum::majority(voters.len()) {
+            return;
+        }
         let until = now + self.config.election.0;
         self.leader_mut().expect("it has refused").forgettable.waits_until = until;
     }

@@ -38,7 +38,7 @@ impl Run<'_> {
         let Some(log) = self.world.log_mut(node).filter(|_| looks) else {
             return;
         };
-        let quarters = if is_faulty { *prng.pick(&[0, 3, 6, 6, 6, 40]) } else { 40 };
+        let quarters = if is_faulty { *prng.pick(&[0, 3, 1, 6, 6, 40]) } else { 40 };
         // After an error the next write fails, and with it the node.
         if let Ok(space) = log.ration(RESERVE / 4 * quarters, RESERVE) {
             let _ = self.world.request(node, Request::Space(space));

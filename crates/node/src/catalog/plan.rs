@@ -1,11 +1,14 @@
 //! Which partition moves next, and where to: away from a node that leaves, out of a zone that it is in twice, or from a
 //! node that holds more than its share.
 //!
-//! Derived from nothing but the catalog, so whoever leads it goes on where the one before was, and what a preview shows
-//! is what will be done. One partition at a time: `placement` plans all partitions of one keyspace at once, with as
+//! Derived from the catalog and from what all hear of disks (`room`), so whoever leads it goes on where the one before
+//! was, and what a preview shows is what will be done.
+//!
+//! One partition at a time: `placement` plans all partitions of one keyspace at once, with as
 //! many replicas each; here every keyspace has its own number, and each step must still be right when the one before
 //! it is done.
 
+use super::room::{Left, Room};
 use super::{Catalog, Keyspace, Nodes, Partition, Stage, Standing};
 use crate::contract::Contract;
 use crate::quorum::is_leaderless;
@@ -58,25 +61,27 @@ pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 
 impl Catalog {
     /// What is to be moved next, if nothing is on its way.
-    pub fn next_move(&self, able: Able<'_>) -> Option<Planned> {
+    pub(crate) fn next_move(&self, able: Able<'_>, room: &Room) -> Option<Planned> {
         if self.is_busy(able) {
             return None;
         }
-        let loads = self.loads(able);
-        let balancing = || self.separating(&loads, able).or_else(|| self.evening(&loads, able));
-        self.vacating(&loads, able).or_else(|| self.register.is_balancing().then(balancing)?)
+        let (loads, left) = (self.loads(able), room.beside(self));
+        let balancing =
+            || self.separating(&loads, &left, able).or_else(|| self.evening(&loads, &left, able));
+        self.vacating(&loads, &left, able)
+            .or_else(|| self.register.is_balancing().then(balancing)?)
     }
 
     /// What would be moved after what is on its way, if nothing else happened, in order; and what is left then. Each
     /// move takes a look at all partitions, and nobody is served meanwhile: of many, only the first are planned.
-    pub fn planned(&self, able: Able<'_>) -> (Vec<Planned>, Option<String>) {
+    pub(crate) fn planned(&self, able: Able<'_>, room: &Room) -> (Vec<Planned>, Option<String>) {
         const LOOKS: usize = 1 << 16;
         let most = (LOOKS / self.groups.len().max(1)).min(self.groups.len() * self.register.len());
         let (mut then, mut all) = (self.clone(), Vec::new());
         for (partition, it) in self.moves() {
             then.end_move(&partition.name, it.epoch, it.stage == Stage::Recalled);
         }
-        while let Some(next) = then.next_move(able) {
+        while let Some(next) = then.next_move(able, room) {
             if all.len() == most {
                 return (all, Some("and more".into()));
             }
@@ -89,7 +94,7 @@ impl Catalog {
         let stays =
             |it: &&Partition| then.register.leaving().any(|node| it.replica_on(node).is_some());
         let left: Vec<_> = then.partitions().map(|(_, it)| it).filter(stays).collect();
-        let why = "they wait for nodes that are silent, or for a split or restore";
+        let why = "they wait for nodes that are silent, for disk space, or for a split or restore";
         (
             all,
             left.first().map(|it| {
@@ -178,7 +183,7 @@ impl Catalog {
     }
 
     /// Away from nodes that leave.
-    fn vacating(&self, loads: &Loads, able: Able<'_>) -> Option<Planned> {
+    fn vacating(&self, loads: &Loads, left: &Left<'_>, able: Able<'_>) -> Option<Planned> {
         self.movable().find_map(|(keyspace, partition)| {
             let from = nodes(partition);
             let (mut to, mut leaving): (Vec<NodeId>, Vec<NodeId>) =
@@ -193,7 +198,8 @@ impl Catalog {
             let witness = contract.witness_of(&partition.members);
             leaving.sort_by_key(|node| Some(*node) == witness); // The last newcomer is the next.
             for node in leaving {
-                let loads = &self.hosting(loads, contract, Some(node) == witness);
+                let loads = &mut self.hosting(loads, contract, Some(node) == witness);
+                loads.retain(|target, _| left.admits((keyspace, partition), node, *target));
                 let heir = match self.register.get(node)?.standing {
                     Standing::Leaving { heir } => heir.filter(|heir| !to.contains(heir)),
                     _ => None,
@@ -215,11 +221,14 @@ impl Catalog {
     }
 
     /// Out of a zone in which a partition has two replicas, into one in which it has none.
-    fn separating(&self, loads: &Loads, able: Able<'_>) -> Option<Planned> {
+    fn separating(&self, loads: &Loads, left: &Left<'_>, able: Able<'_>) -> Option<Planned> {
         let zones = |nodes: &[NodeId]| self.register.zones(nodes).len();
         self.movable().find_map(|(keyspace, partition)| {
             let mut from = Some(nodes(partition)).filter(|from| zones(from) < from.len())?;
-            let target = self.register.roomiest(loads, &from, &keyspace.contract)?;
+            let mut targets = loads.clone();
+            targets
+                .retain(|to, _| from.iter().all(|it| left.admits((keyspace, partition), *it, *to)));
+            let target = self.register.roomiest(&targets, &from, &keyspace.contract)?;
             from.sort_by_key(|node| loads.get(node).map(|load| Reverse(load.relief())));
             let mut could =
                 from.iter().filter_map(|it| self.swapped((keyspace, partition), *it, target));
@@ -233,7 +242,7 @@ impl Catalog {
     /// From a node that holds more for its weight than another, without giving up a zone. Of all that could go it is a
     /// partition of the keyspace that is the least even between the two; where tokens place it (`place`), the one
     /// whose preference list names the target first.
-    fn evening(&self, loads: &Loads, able: Able<'_>) -> Option<Planned> {
+    fn evening(&self, loads: &Loads, left: &Left<'_>, able: Able<'_>) -> Option<Planned> {
         let by = |key: fn(Load) -> u64| -> BTreeSet<(u64, NodeId)> {
             loads.iter().map(|(node, load)| (key(*load), *node)).collect()
         };
@@ -250,7 +259,8 @@ impl Catalog {
                 let may_go = by_zone.entry(self.register.zone(*target)).or_insert_with(|| {
                     here.iter().filter(|it| self.keeps_zones(**it, *source, *target)).collect()
                 });
-                let could = may_go.iter().filter_map(|(keyspace, it)| {
+                let fit = may_go.iter().filter(|it| left.admits(***it, *source, *target));
+                let could = fit.filter_map(|(keyspace, it)| {
                     let planned = self.swapped((keyspace, it), *source, *target)?;
                     planned
                         .preflight((keyspace, it), &self.register, able)

@@ -1,7 +1,7 @@
 //! Whether enough nodes are up for a step of placement. Without them it would wait for ever, or stop its keyspace.
 
 use super::plan::Able;
-use super::{Catalog, Change, Changed, Keyspace, Move, Nodes, Partition, Planned, Stage};
+use super::{Catalog, Change, Changed, Keyspace, Move, Nodes, Partition, Planned, Room, Stage};
 use crate::contract::Replication;
 use crate::quorum::is_leaderless;
 use protocol::quorum::majority;
@@ -103,18 +103,28 @@ impl Planned {
 
 impl Catalog {
     /// The moves that a change would begin. Refused by name if one of them lacks a quorum, or a partition that is to
-    /// hand over keys or take them.
-    pub(crate) fn foresee(&self, change: Change, up: Able<'_>) -> Result<Vec<Planned>, String> {
+    /// hand over keys or take them; and if a new replica does not fit.
+    pub(crate) fn foresee(
+        &self,
+        change: Change,
+        up: Able<'_>,
+        room: &Room,
+    ) -> Result<Vec<Planned>, String> {
         let mut then = self.clone();
         if let Changed::Refused(why) = then.change(change) {
             return Err(why);
         }
-        let mut begun = Vec::new();
+        let (mut begun, mut left) = (Vec::new(), room.beside(self));
         for (keyspace, partition) in then.partitions() {
             let group = partition.group;
             if let Some(it) = partition.move_underway().filter(|_| !self.is_moving(group)) {
                 let planned = Planned::of(partition, it);
                 planned.preflight((keyspace, partition), &self.register, up)?;
+                for (replica, node) in it.to.iter().filter(|it| !planned.from.contains(&it.1)) {
+                    if !keyspace.contract.is_witness(*replica) {
+                        left.take((keyspace, partition), *node)?;
+                    }
+                }
                 begun.push(planned);
             }
             if keyspace.reshard.as_ref().is_some_and(|it| [it.from, it.to].contains(&group))

@@ -166,6 +166,7 @@ impl Node {
         (group.paused, group.view) = (None, None);
         group.reads.values_mut().for_each(|read| read.loading = None);
         (group.compared.quarantined, group.compared.is_revised) = (false, false);
+        group.compared.is_unsaved = true;
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
         self.lose_track(Some(id));

@@ -69,7 +69,7 @@ impl Gateway {
         if outcome == Outcome::Waits {
             let op = self.ops.get_mut(&number)?;
             (op.waits, op.tried) = (true, Some(now.mono));
-            self.writes.remove(&(op.group, number));
+            self.writes.close(op.group, number);
             return None;
         }
         let op = self.take(number)?;

@@ -185,6 +185,10 @@ impl Node {
                     Some(Reply::Array(replies)) => {
                         self.executed(now, id, replies, (local, deferred), out)
                     }
+                    Some(Reply::Error(text)) if text.starts_with("ERR done,") => {
+                        self.executed(now, id, Vec::new(), (local, deferred), out);
+                        Reply::Error(text)
+                    }
                     other => other.unwrap_or(Reply::NullArray),
                 };
                 self.conn(id).reply_with_evidence(0, &reply);

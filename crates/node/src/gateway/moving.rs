@@ -80,7 +80,9 @@ impl Node {
     /// The moves that a change of the catalog would begin, if enough nodes answer for it.
     pub(crate) fn foresee(&self, now: Now, change: Change) -> Result<Vec<Planned>, Reply> {
         let up = |node: NodeId| node == self.identity.node || self.answers(now, node);
-        self.catalog().foresee(change, &up).map_err(|why| Reply::err(format!("ERR {why}")))
+        self.catalog()
+            .foresee(change, &up, &self.room())
+            .map_err(|why| Reply::err(format!("ERR {why}")))
     }
 }
 

@@ -117,7 +117,7 @@ impl Node {
                 return Err(Reply::err(format!("ERR {why}")));
             }
             let up = |node| node == self.identity.node || self.answers(now, node);
-            let (first, rest) = then.planned(&up);
+            let (first, rest) = then.planned(&up, &self.room());
             let more = rest.map(Reply::simple);
             let rows = first.iter().map(|planned| self.planned_row(planned)).chain(more).collect();
             self.conn(id).reply(&Reply::Array(rows));

@@ -25,7 +25,7 @@ impl Op {
 impl Gateway {
     pub(super) fn take(&mut self, number: u64) -> Option<Op> {
         let op = self.ops.remove(&number)?;
-        self.writes.remove(&(op.group, number));
+        self.writes.close(op.group, number);
         Some(op)
     }
 }
@@ -75,7 +75,7 @@ impl Node {
         let op = Op { group, owner, write, here, epoch, operation, sent, appended, tried, waits };
         self.gateway.ops.insert(number, op);
         if write {
-            self.gateway.writes.insert((group, number));
+            self.gateway.writes.open(number, &self.gateway.ops[&number]);
             author.into_iter().for_each(|id| self.sign(id, group, number));
         }
         self.timers.no_later(Timer::Retry, due);
@@ -83,16 +83,18 @@ impl Node {
     }
 
     /// Forgets a request. If it is still on its way its group will ignore it once it has seen a later request
-    /// of this session, whose low-water mark is higher.
+    /// of this session, whose low-water mark is higher (`writes`).
     pub(crate) fn forget(&mut self, number: u64) -> Option<Op> {
         let op = self.gateway.take(number)?;
         self.gateway.waits.given_up(number, &op);
+        if op.write && op.sent && !self.quorums.holds(op.group) {
+            self.gateway.writes.fence(op.group, number);
+        }
         Some(op)
     }
 
     fn body(&self, number: u64, op: &Op) -> Body {
-        let low = self.gateway.writes.range((op.group, 0)..).next();
-        let low_water = low.filter(|(g, _)| *g == op.group).map_or(number, |(_, n)| *n);
+        let low_water = self.gateway.writes.low_water(op.group).unwrap_or(number);
         let session = op.write.then_some(Session {
             node: self.identity.node,
             life: self.identity.life,
@@ -106,6 +108,9 @@ impl Node {
     fn submit(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         let Some(op) = self.gateway.ops.get(&number) else { return };
         let (id, write) = (op.group, op.write);
+        if self.gateway.writes.is_held(id, number) {
+            return;
+        }
         if self.quorums.holds(id) {
             let me = self.identity.node;
             let owns =
@@ -129,6 +134,7 @@ impl Node {
         // A second try goes to the leader: the first one may have been lost on its way there.
         let here = op.here
             && op.tried.is_none()
+            && self.clocks.off.is_none() // Expiry is judged by it.
             && !group.info.is_witness()
             && group.leader_node().is_some_and(|node| self.alive.understands(node));
         if leading || here {
@@ -163,6 +169,13 @@ impl Node {
             return;
         };
         self.send_to(now, number, leader, out);
+    }
+
+    /// Sends the writes that were held behind one that was given up.
+    pub(crate) fn submit_freed(&mut self, now: Now, out: &mut Effects<Node>) {
+        while let Some(number) = self.gateway.writes.freed.pop_front() {
+            self.submit(now, number, out);
+        }
     }
 
     /// No replica here: ask the last known leader, else the members in turn.
@@ -283,11 +296,11 @@ impl Node {
             return;
         };
         let next = groups.clone().find(|group| *group > before).or(groups.min()).unwrap_or(before);
-        if write {
-            self.gateway.writes.remove(&(before, number));
-            self.gateway.writes.insert((next, number));
-        }
         self.gateway.ops.get_mut(&number).expect("just seen").group = next;
+        if write {
+            self.gateway.writes.close(before, number);
+            self.gateway.writes.open(number, &self.gateway.ops[&number]);
+        }
     }
 
     /// Another node answers a request.

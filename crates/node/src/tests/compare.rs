@@ -208,13 +208,19 @@ impl Trio {
 
     /// A bit of a key flips in the memory of `n`.
     fn spoil(&mut self, n: usize, key: &str) {
+        self.tamper(n, |core| {
+            let group = core.groups.get_mut(&DEFAULT_GROUP).unwrap();
+            group.machine.keys_mut().unwrap().db.spoil(key.as_bytes());
+        });
+        assert!(!self.are_equal());
+    }
+
+    fn tamper(&mut self, n: usize, with: impl FnOnce(&mut crate::Node)) {
         let (host, log) = self.nodes.remove(n);
         let (durable, mut core) = (host.durable(), host.into_core());
-        let group = core.groups.get_mut(&DEFAULT_GROUP).unwrap();
-        group.machine.keys_mut().unwrap().db.spoil(key.as_bytes());
+        with(&mut core);
         let host = Host::new(NodeId(n as u64 + 1), core, durable, 1024, Planted::NONE);
         self.nodes.insert(n, (host, log));
-        assert!(!self.are_equal());
     }
 
     fn are_equal(&self) -> bool {
@@ -454,4 +460,107 @@ fn a_dispute_outlasts_lost_sums_and_its_leader() {
     trio.loses = |_| false;
     trio.period();
     assert_eq!(trio.group(0).raft.voters().len(), 2);
+}
+
+impl Trio {
+    /// Tells a node that its disk has so many bytes free.
+    fn has_free(&mut self, n: usize, free: u64) {
+        let space = storage::Space { free, reserve: 0, live: 1 << 30, oldest_end: None };
+        self.ask(n, crate::Request::Space(space));
+    }
+
+    /// Node 2 is to get `default` from these nodes, skips a command of its log, and has no room for a snapshot.
+    fn with_wrong_heir(from: &str, to: &str) -> Trio {
+        let mut trio = Trio::with(256 << 10, plant(2, Mutant::SkipCommand));
+        trio.does(&[&format!("KEYSPACE MOVE default TO {from}")]);
+        trio.moved();
+        (0..40).for_each(|key| trio.does(&[&format!("SET k{key} v")]));
+        trio.has_free(1, 0);
+        trio.does(&[&format!("KEYSPACE MOVE default TO {to}")]);
+        trio
+    }
+}
+
+#[test]
+fn a_learner_that_differs_votes_only_when_it_is_rebuilt_and_that_is_saved() {
+    let mut trio = Trio::with_wrong_heir("1,3", "2");
+    for leader in [1, 3] {
+        trio.turns(1_000);
+        trio.does(&[&format!("KEYSPACE LEADER default TO {leader}")]);
+        (0..4).for_each(|_| trio.period());
+        assert_eq!((trio.told(1, REBUILT), trio.group(1).raft.voters().len()), (1, 2));
+    }
+    trio.has_free(1, 1 << 30);
+    trio.moved();
+    trio.restart_on(1, plant(2, Mutant::SkipCommand)(2), |disk, _| disk);
+    assert_eq!(trio.run(0, 1, &["DBSIZE"]), ":40");
+}
+
+#[test]
+fn an_only_replica_is_not_given_up_for_a_copy_that_differs() {
+    let mut trio = Trio::with_wrong_heir("1", "2");
+    trio.period();
+    assert_eq!(trio.run(0, 1, &["DBSIZE", "KEYSPACE MOVE default CANCEL"]), ":40 +OK");
+    trio.moved();
+}
+
+#[test]
+fn a_rebuilt_voter_is_left_alone_only_when_a_start_would_find_it_so() {
+    let mut trio = in_quarantine();
+    trio.has_free(1, 0);
+    trio.loses = |_| false;
+    trio.does(&["KEYSPACE MOVE default TO 2"]);
+    (0..3).for_each(|_| trio.period());
+    assert_eq!((trio.told(1, REBUILT), trio.group(1).raft.voters().len()), (1, 3));
+    // Its view is taken when room returns.
+    assert!(!trio.run(1, 1, &["ATOLL BACKUP BEGIN default"]).starts_with('-'));
+    trio.has_free(1, 1 << 30);
+    trio.turns(10);
+    trio.run(1, 1, &["ATOLL BACKUP END"]);
+    trio.moved();
+    trio.restart_on(1, plant(2, Mutant::SkipCommand)(2), |disk, _| disk);
+    assert_eq!(trio.run(0, 1, &["DBSIZE"]), ":20");
+}
+
+#[test]
+fn a_replica_that_a_wrong_catalog_has_deleted_is_replaced() {
+    let mut trio = Trio::found_equal(Planted::NONE);
+    let n = trio.follower(CATALOG_GROUP);
+    trio.tamper(n, |core| {
+        _ = core.drop_replica(DEFAULT_GROUP, &mut protocol::Effects::new(stdx::Position(0)));
+    });
+    assert_eq!(trio.run(n, 1, &["ATOLL REBUILD catalog"]), "+OK");
+    trio.does(&["SET a 1"]);
+    trio.period();
+    assert!(trio.are_equal());
+}
+
+#[test]
+fn an_only_voter_that_its_learners_outvote_is_rebuilt_from_them() {
+    let mut trio = with_wrong_leader("1");
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.moved();
+    trio.period();
+    assert_eq!(trio.told(0, REBUILT), 1);
+}
+
+#[test]
+fn a_learner_that_is_known_to_differ_does_not_join_others_either() {
+    let mut trio = Trio::with_wrong_heir("1,3", "1,2,3");
+    (0..4).for_each(|_| trio.period());
+    assert_eq!(trio.group(0).raft.voters().len(), 2);
+}
+
+#[test]
+fn a_follower_that_knows_its_clock_to_be_wrong_lets_the_leader_read() {
+    let mut trio = Trio::after(&["SET lock v EX 60"]);
+    trio.turns(3_000);
+    let n = trio.follower(DEFAULT_GROUP);
+    let forwarded = |trio: &Trio| trio.nodes[n].0.core().gateway.counters.forwarded;
+    for off in [None, Some(-50_000)] {
+        trio.tamper(n, |core| core.clocks.off = off);
+        let before = forwarded(&trio);
+        trio.run(n, 1, &["READONLY", "TTL lock"]);
+        assert_eq!(forwarded(&trio) > before, off.is_some());
+    }
 }

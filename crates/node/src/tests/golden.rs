@@ -342,6 +342,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ),
         ("time", Content::Time(WallClock(300))),
         ("shortage", Content::Shortage(crate::Shortage::Growth)),
+        ("capacity", Content::Capacity(300)),
     ]
 }
 

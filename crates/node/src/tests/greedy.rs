@@ -72,9 +72,15 @@ fn replies_that_repeat_a_value_are_refused_before_they_are_made() {
         let said = trio.run(0, 1, &[&line]);
         assert!(said.ends_with("named more than 8 times"), "{line:.20}: {said:.80}");
     }
-    let exec = [&["MULTI"][..], &["LINDEX l 0"; 40], &["SET done 1", "EXEC"]].concat();
+    let exec = [
+        &["MULTI"][..],
+        &["LINDEX l 0"; 40],
+        &["SET done 1", "CONFIG SET slowlog-max-len 7", "EXEC"],
+    ]
+    .concat();
     assert!(trio.run(0, 1, &exec).contains("-ERR done, but the reply has 41943378 bytes"));
     assert_eq!(trio.run(0, 1, &["EXISTS to", "EXISTS done"]), ":0 :1");
+    assert!(trio.run(0, 1, &["CONFIG GET slowlog-max-len"]).ends_with(" 7"));
 }
 
 /// It would not fit a frame between nodes, and nothing behind it would be committed.

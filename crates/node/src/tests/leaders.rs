@@ -483,3 +483,35 @@ fn a_leader_whose_engine_hangs_lets_another_lead() {
     trio.turns(8_000);
     assert_eq!(trio.run((hung + 1) % 3, 1, &["STRLEN k0"]), ":201");
 }
+
+/// Whether the leader stays while it sends a snapshot, though a node of the preferred zone is back.
+fn finishes_its_transfer(bug: Planted) -> bool {
+    let members: Vec<Member> =
+        (1..=5).map(|n| Member { node: NodeId(n), address: address(n) }).collect();
+    let mut cluster = Cluster::new(5, move |n| Config {
+        members: members.clone(),
+        zone: if n == 4 { "eu" } else { "us" }.into(),
+        transfer_rate: 100_000,
+        ..planted(bug)(n)
+    });
+    cluster.does("KEYSPACE CREATE k REPLICATION raft N=5 ZONE eu");
+    cluster.crash(4);
+    (0..300).for_each(|key| cluster.does(&format!("SET k:{} {}", key % 100, "v".repeat(16_000))));
+    cluster.pass(SECOND);
+    cluster.crash(3);
+    cluster.start(4);
+    cluster.pass(3 * SECOND);
+    cluster.start(3);
+    cluster.pass(8 * SECOND);
+    let id = cluster.core(0).catalog().get("k").unwrap().partitions[0].group;
+    let has_stayed = cluster.leaders()[&id] != 3;
+    cluster.pass(12 * SECOND);
+    assert_eq!(cluster.leaders()[&id], 3);
+    has_stayed
+}
+
+#[test]
+fn a_leader_goes_home_only_after_the_snapshot_that_it_sends() {
+    assert!(finishes_its_transfer(Planted::NONE));
+    assert!(!finishes_its_transfer(Planted::one(Mutant::UprootCopy)));
+}

@@ -71,6 +71,10 @@ impl Filling {
         self.capacity[n] = self.used(n).max(live + bytes);
     }
 
+    fn partition(&self) -> &crate::Partition {
+        &self.cluster.core(0).catalog().get("k").unwrap().partitions[0]
+    }
+
     fn logs(&self) -> Vec<stdx::Position> {
         self.cluster.nodes.iter().flatten().map(|(_, log)| log.next()).collect()
     }
@@ -198,7 +202,7 @@ fn a_snapshot_that_fits_no_more_is_given_up_and_written_when_it_does() {
     let mut disks = Filling::new(&[100; 3], "");
     assert!((0..300).all(|key| disks.sets(key)));
     disks.look(600);
-    let id = disks.cluster.core(0).catalog().get("k").unwrap().partitions[0].group;
+    let id = disks.partition().group;
     assert!((0..1_000).any(|_| disks.sets(0) && disks.cluster.core(0).groups[&id].is_writing()));
     let before = disks.cluster.core(0).groups[&id].snapshots;
     disks.leave(0, RESERVE / 2);
@@ -234,4 +238,68 @@ fn a_shortage_that_nobody_repeats_is_forgotten() {
     assert!(!disks.sets(0));
     disks.cluster.pass(7_000);
     assert_eq!(disks.cluster.says_at(0, "SET k:a 1"), "+OK");
+}
+
+#[test]
+fn a_move_to_a_disk_that_is_too_small_is_refused_and_a_planned_one_waits() {
+    for clauses in
+        ["REPLICATION raft N=3", "CONSISTENCY eventual REPLICATION quorum N=3 CONFLICT lww"]
+    {
+        let mut disks = Filling::new(&[100; 4], clauses);
+        let held = disks.partition().clone();
+        let small = (1..=4).find(|n| held.replica_on(NodeId(*n)).is_none()).unwrap();
+        let others: Vec<u64> = (1..=4).filter(|n| *n != small).collect();
+        assert!((0..200).all(|key| disks.sets(key)));
+        disks.capacity[small as usize - 1] = 8 * MIB;
+        disks.look(600);
+        let said = disks.says(&format!("KEYSPACE MOVE k TO {},{},{small}", others[0], others[1]));
+        assert!(
+            said.ends_with("has room for 2 MiB more of data, and keyspace k takes 4: add space"),
+            "{said}"
+        );
+        assert_eq!(disks.says(&format!("NODE DECOMMISSION {}", others[2])), "+OK");
+        disks.look(2_000);
+        assert_eq!(disks.partition().members, held.members);
+        disks.capacity[small as usize - 1] = 12 * MIB;
+        assert!((0..2_000).any(|_| {
+            disks.look(1);
+            disks.partition().replica_on(NodeId(small)).is_some()
+        }));
+    }
+}
+
+#[test]
+fn a_node_that_is_short_alone_falls_behind_rather_than_give_up_its_snapshot() {
+    for leader in [1, 2] {
+        let mut disks = Filling::new(&[100; 3], "");
+        disks.cluster.does(&format!("KEYSPACE LEADER k TO {leader}"));
+        assert!((0..300).all(|key| disks.sets(key)));
+        disks.look(600);
+        let id = disks.partition().group;
+        assert!(
+            (0..1_000).any(|_| disks.sets(0) && disks.cluster.core(1).groups[&id].is_writing())
+        );
+        let before = disks.cluster.core(1).groups[&id].snapshots;
+        disks.cluster.delays[1] = 10;
+        disks.leave(1, 300 * (16 << 10) + RESERVE / 2);
+        assert!((0..400).all(|key| disks.sets(key % 300)));
+        assert_ne!(disks.cluster.leaders()[&id], 1);
+        assert!(disks.cluster.core(1).groups[&id].snapshots > before);
+        // As much as such a state wants.
+        disks.capacity[1] = 14 * MIB;
+        disks.look(2_000);
+        let applied = |n| disks.cluster.core(n).groups[&id].machine.applied();
+        assert_eq!(applied(1), applied(0));
+    }
+}
+
+#[test]
+fn a_follower_that_takes_no_snapshot_does_not_keep_its_leader_from_cleaning() {
+    let mut disks = Filling::new(&[12; 3], "");
+    disks.leave(2, RESERVE / 2 - 1);
+    disks.cluster.crash(2);
+    assert!((0..600).all(|key| disks.sets(key % 160)));
+    disks.cluster.start(2);
+    disks.look(1_000);
+    assert!((0..1_200).all(|_| disks.sets(0)));
 }

@@ -2,6 +2,8 @@
 
 use super::hostile::small;
 use super::*;
+use crate::Content;
+use crate::proposal::Operation;
 use alloc::collections::BTreeSet;
 use stdx::Mutant;
 
@@ -349,4 +351,64 @@ fn a_split_makes_no_wait_longer() {
         assert_eq!(told_after(&mut trio, since, 7_990), [""; 3]);
         assert_eq!(told_after(&mut trio, since, 8_200), ["*-1"; 3]);
     }
+}
+
+#[test]
+fn a_write_that_ended_unknown_is_not_applied_over_a_later_one() {
+    let mut trio = settled();
+    let n = trio.follower(crate::DEFAULT_GROUP);
+    assert_eq!(trio.run(n, 2, &["ATOLL WITH DEADLINE 50"]), "+OK");
+    trio.replies.clear();
+    trio.loses = |it| matches!(it, Content::Write { .. });
+    trio.send(n, 1, "SET other 1"); // It keeps the low-water mark where it is.
+    trio.loses = |_| false;
+    trio.commands(n, 2, &["SET k old"]);
+    trio.turn();
+    let late = core::mem::take(&mut trio.mail);
+    trio.turns(60);
+    assert!(trio.given(n, 2).starts_with("-UNKNOWN"));
+    assert_eq!(trio.run(n, 2, &["ATOLL WITH DEADLINE 5000"]), "+OK");
+    trio.replies.clear();
+    trio.commands(n, 2, &["SET k new"]);
+    assert!((0..1_000).any(|_| {
+        trio.turn();
+        trio.given(n, 2) == "+OK"
+    }));
+    trio.mail.extend(late);
+    trio.turns(1_000);
+    assert_eq!(trio.run(n, 2, &["GET k"]), "$3 new");
+}
+
+#[test]
+fn a_wait_that_ended_unknown_takes_nothing_that_is_pushed_later() {
+    let mut trio = settled();
+    let n = trio.follower(crate::DEFAULT_GROUP);
+    assert_eq!(trio.run(n, 1, &["ATOLL WITH DEADLINE 1000"]), "+OK");
+    trio.replies.clear();
+    trio.loses = |it| matches!(it, Content::Write { .. });
+    trio.commands(n, 1, &["BLPOP q 3", "RPUSH q x"]);
+    trio.turns(2_000);
+    trio.loses = |it| matches!(it, Content::Write { body, .. } if matches!(body.operation, Operation::Leave { .. }));
+    trio.turns(2_100);
+    trio.loses = |_| false;
+    trio.turns(1_000);
+    let said = trio.given(n, 1);
+    assert!(said.starts_with("-UNKNOWN") && said.ends_with(" :1"), "{said}");
+    assert_eq!(trio.run(n, 1, &["LLEN q"]), ":1");
+}
+
+#[test]
+fn writers_do_not_wait_a_round_for_each_client_that_leaves() {
+    let mut trio = settled();
+    let n = trio.follower(crate::DEFAULT_GROUP);
+    for conn in 100..200 {
+        trio.ask(n, Request::Open { conn: ConnId(conn), address: String::new() });
+    }
+    (100..150).for_each(|conn| trio.send(n, conn, "BLPOP q 0"));
+    for conn in 100..150 {
+        trio.ask(n, Request::Closed { conn: ConnId(conn) });
+        trio.commands(n, conn + 50, &["SET a 1"]);
+    }
+    trio.turns(100);
+    assert!((150..200).all(|conn| trio.given(n, conn) == "+OK"));
 }

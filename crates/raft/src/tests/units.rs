@@ -802,3 +802,26 @@ fn a_commit_waits_for_a_stalled_follower_no_longer_than_others_are_spared() {
     assert!(is_sent(Planted::NONE));
     assert!(!is_sent(Planted::one(Mutant::SpareForEver)));
 }
+
+#[test]
+fn a_change_that_waits_for_a_silent_voter_does_not_keep_a_witness_from_forgetting() {
+    let mut bench = Bench::new(5);
+    bench.core.config.witnesses = Some(|id| id.0 == 3);
+    bench.now = at(1000);
+    bench.step(at(1000), Input::Deadline);
+    let others = [3, 4, 5].map(NodeId);
+    let all = |bench: &mut Bench, message: Message| {
+        others.iter().for_each(|from| _ = bench.hear(*from, message.clone()));
+    };
+    all(&mut bench, Message::PreVoteReply { term: 1, granted: true });
+    all(&mut bench, Message::VoteReply { term: 1, granted: true });
+    for index in 1..=12 {
+        bench.now = at(1000 + 100 * index);
+        all(&mut bench, Message::AppendAck { term: 1, matched: index });
+        let change = Request::Change { context: 0, voters: voters(3), learners: NodeSet::new() };
+        assert_eq!(bench.step(bench.now, Input::Request(change)), Some(Ignored::ChangeRefused));
+        let payloads = [b"x".as_slice().into()].into();
+        bench.step(bench.now, Input::Request(Request::Propose { context: 0, payloads }));
+    }
+    assert_eq!(bench.core.commit_for(NodeId(3), 12), 12);
+}

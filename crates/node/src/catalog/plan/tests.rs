@@ -32,14 +32,18 @@ fn catalog(zones: &[&str], keyspaces: usize) -> Catalog {
 
 fn carried_out(catalog: &mut Catalog, plan: &[Planned]) {
     for planned in plan {
-        assert_eq!(catalog.next_move(ALL).as_ref(), Some(planned), "the preview is what is done");
+        assert_eq!(
+            catalog.next_move(ALL, &Room::default()).as_ref(),
+            Some(planned),
+            "the preview is what is done"
+        );
         catalog.announce_move(&planned.name, &planned.to);
-        assert_eq!(catalog.next_move(ALL), None, "one at a time");
+        assert_eq!(catalog.next_move(ALL, &Room::default()), None, "one at a time");
         let epoch = catalog.epoch;
         catalog.end_move(&planned.name, epoch, false);
         catalog.check();
     }
-    assert_eq!(catalog.next_move(ALL), None);
+    assert_eq!(catalog.next_move(ALL, &Room::default()), None);
 }
 
 #[test]
@@ -47,7 +51,7 @@ fn replicas_are_spread_within_a_tenth() {
     for nodes in [4, 5, 7, 9] {
         let mut catalog = catalog(&vec![""; nodes], 60);
         catalog.change(Change::Nodes(NodeChange::Balance { wanted: true }));
-        let plan = catalog.planned(ALL).0;
+        let plan = catalog.planned(ALL, &Room::default()).0;
         carried_out(&mut catalog, &plan);
         let loads = catalog.loads(ALL);
         let held = loads.values().map(|load| load.replicas);
@@ -81,7 +85,7 @@ fn a_preview_goes_on_after_keyspaces_over_quorums() {
     let node = (1..=5).map(NodeId).find(all).expect("12 replicas on 5 nodes");
     let leave = NodeChange::Leave { node, heir: None };
     assert_eq!(catalog.change(Change::Nodes(leave)), Changed::Decided);
-    assert_eq!(catalog.planned(ALL).0.len(), 3);
+    assert_eq!(catalog.planned(ALL, &Room::default()).0.len(), 3);
 }
 
 #[test]
@@ -89,11 +93,11 @@ fn a_node_that_leaves_is_emptied_and_zones_are_kept() {
     let mut catalog = catalog(&["a", "b", "c", "a", "b"], 20);
     let leave = NodeChange::Leave { node: NodeId(2), heir: None };
     assert_eq!(catalog.change(Change::Nodes(leave)), Changed::Decided);
-    let plan = catalog.planned(ALL).0;
+    let plan = catalog.planned(ALL, &Room::default()).0;
     assert_eq!(plan.len(), 20);
     assert!(plan.iter().all(|it| it.to.contains(&NodeId(5))), "the other one in zone b: {plan:?}");
     assert_eq!(
-        catalog.next_move(&|node| node.0 != 5).map(|it| it.to),
+        catalog.next_move(&|node| node.0 != 5, &Room::default()).map(|it| it.to),
         Some([1, 3, 4].map(NodeId).into())
     );
     carried_out(&mut catalog, &plan);
@@ -141,9 +145,27 @@ fn any_order_of_changes() {
             }
             catalog.check();
             if prng.chance(1, 3) {
-                let plan = catalog.planned(ALL).0;
+                let plan = catalog.planned(ALL, &Room::default()).0;
                 carried_out(&mut catalog, &plan);
             }
         }
+    }
+}
+
+#[test]
+fn no_more_is_planned_for_a_node_than_its_disk_holds() {
+    let leave = NodeChange::Leave { node: NodeId(2), heir: None };
+    let balance = NodeChange::Balance { wanted: true };
+    for (zones, change, waits) in [
+        ([""; 4], &leave, true),
+        ([""; 4], &balance, false),
+        (["a", "a", "b", "c"], &balance, false),
+    ] {
+        let mut catalog = catalog(&zones, 20);
+        catalog.change(Change::Nodes(change.clone()));
+        let sizes = catalog.partitions().map(|(_, it)| (it.group, 10)).collect();
+        let (plan, rest) =
+            catalog.planned(ALL, &Room { capacities: [(NodeId(4), 39)].into(), sizes });
+        assert_eq!((plan.len(), rest.is_some()), (3, waits), "{zones:?}");
     }
 }

@@ -1,0 +1,77 @@
+//! Whether a node's disk has room for another replica.
+//!
+//! Nodes say how much they could hold in all, not how much is left: what they hold is added up from the catalog, so a
+//! move counts from the moment it is announced, and in a preview too. It is hearsay, and only decides what is proposed.
+
+use super::{Catalog, Keyspace, Partition};
+use crate::contract::TableKind;
+use crate::message::GroupId;
+use alloc::collections::BTreeMap;
+use stdx::NodeId;
+
+/// In bytes of states. A node that is not named has room without end, and such a partition takes none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Room {
+    pub(crate) capacities: BTreeMap<NodeId, u64>,
+    pub(crate) sizes: BTreeMap<GroupId, u64>,
+}
+
+/// What is left of it beside the replicas of a catalog.
+pub(super) struct Left<'a> {
+    room: &'a Room,
+    bytes: BTreeMap<NodeId, u64>,
+}
+
+impl Room {
+    fn size(&self, partition: &Partition) -> u64 {
+        self.sizes.get(&partition.group).copied().unwrap_or(0)
+    }
+
+    pub(super) fn beside(&self, catalog: &Catalog) -> Left<'_> {
+        let mut bytes = self.capacities.clone();
+        for (keyspace, partition) in catalog.partitions() {
+            let size = self.size(partition);
+            for (_, node) in
+                partition.members.iter().filter(|it| !keyspace.contract.is_witness(it.0))
+            {
+                bytes.entry(*node).and_modify(|left| *left = left.saturating_sub(size));
+            }
+        }
+        Left { room: self, bytes }
+    }
+}
+
+impl Left<'_> {
+    /// What a new replica takes. The files of a table, once they are there, make the capacity less.
+    fn needed(&self, (keyspace, partition): (&Keyspace, &Partition)) -> u64 {
+        let size = self.room.size(partition);
+        let files = if keyspace.contract.table == TableKind::Disk { size } else { 0 };
+        size.saturating_add(crate::space::as_states(files))
+    }
+
+    /// Whether `target` can take the place of `source`.
+    pub(super) fn admits(
+        &self,
+        of: (&Keyspace, &Partition),
+        source: NodeId,
+        target: NodeId,
+    ) -> bool {
+        of.0.contract.witness_of(&of.1.members) == Some(source)
+            || self.bytes.get(&target).is_none_or(|left| *left >= self.needed(of))
+    }
+
+    /// Counts a new replica with keys on `node`; refused if it does not fit.
+    pub(super) fn take(&mut self, of: (&Keyspace, &Partition), node: NodeId) -> Result<(), String> {
+        let needed = self.needed(of);
+        let Some(left) = self.bytes.get_mut(&node) else { return Ok(()) };
+        *left = left.checked_sub(needed).ok_or_else(|| {
+            format!(
+                "the disk of node {node} has room for {} MiB more of data, and keyspace {} takes {}: add space",
+                *left >> 20,
+                of.1.name,
+                needed.div_ceil(1 << 20)
+            )
+        })?;
+        Ok(())
+    }
+}
