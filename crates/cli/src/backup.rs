@@ -99,6 +99,16 @@ fn all(
     dir: &Path,
 ) -> Result<(), Failure> {
     let (mut taken, mut missing) = (Vec::new(), Vec::new());
+    for part in parts(dir).unwrap_or_default() {
+        // What cannot be read fails by itself, below.
+        if let Ok(held) = Manifest::read(&part) {
+            let is_at = |dir: &Path| parts::belongs((&part, &held), held.whose(), dir);
+            match is_at(&dir.join(held.whose())) {
+                Err(why) if is_at(dir).is_ok() => return Err(why), // The whole folder is that keyspace's.
+                stray => missing.extend(stray.err()),
+            }
+        }
+    }
     for name in names {
         // A connection of its own frees what a failure has left frozen.
         let client = Client::connect(&args.addr, args.password.as_deref());
@@ -150,9 +160,10 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
     let contract = contract_of(client, keyspace)?;
     let form = |contract: &str| format!("{} TABLE {}", cut_of(contract), table_of(contract));
     let earlier = if dir.exists() { parts::within(dir)? } else { Vec::new() };
-    for held in earlier {
-        let held = Manifest::read(&held)?;
-        if held.whose() == keyspace && form(&held.contract) != form(&contract) {
+    for part in earlier {
+        let held = Manifest::read(&part)?;
+        parts::belongs((&part, &held), keyspace, dir)?;
+        if form(&held.contract) != form(&contract) {
             return Err(format!(
                 "{}: of keyspace {keyspace} as it was cut and kept then (`{}`), now it is `{}`: take another folder",
                 dir.display(),
@@ -253,8 +264,9 @@ fn together(source: &mut Source<'_>, names: &[String], dir: &Path) -> Result<(),
     let position = |dir: &Path| Manifest::read(dir).map(|it| it.last().index);
     // Of an earlier run it is 0: whether that was of this very log is seen when it is added to.
     let mut reached = vec![0; names.len()];
-    for ((name, dir), reached) in folders(names, dir).zip(&mut reached) {
-        if !dir.join(manifest::NAME).is_file() {
+    // Those of a first run that was cut off too, and first: they may be of an earlier keyspace of this name.
+    if folders(names, dir).any(|(_, dir)| !dir.join(manifest::NAME).is_file()) {
+        for ((name, dir), reached) in folders(names, dir).zip(&mut reached) {
             *reached = take(source, name, &dir).and_then(|()| position(&dir))?;
         }
     }
@@ -402,7 +414,20 @@ impl Place {
         let Place { after, index, term, tail, time, keys } = self;
         let Written { bytes, chunks, sum } = written;
         let checksum = format!("{sum:016x}");
-        File { name, kind, after, index, term, tail, time, keys, bytes, chunks, checksum }
+        File {
+            name,
+            kind,
+            after,
+            index,
+            term,
+            tail,
+            time,
+            keys,
+            bytes,
+            chunks,
+            checksum,
+            state: None,
+        }
     }
 }
 

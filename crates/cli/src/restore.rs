@@ -8,7 +8,7 @@ mod target;
 
 use crate::backup::common::Common;
 use crate::backup::manifest::{File, Manifest};
-use crate::backup::parts::{Part, complete, cut_of};
+use crate::backup::parts::{Part, are_alike, complete, cut_of, table_of};
 use crate::backup::{moment, read};
 use crate::client::Client;
 use crate::{Failure, out};
@@ -66,13 +66,27 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
         ([parts], Some(_)) if parts.len() > 1 => {
             Err("--at is for a keyspace of one partition: each has positions of its own".into())
         }
-        _ => {
-            all.iter().try_for_each(|parts| restore(args, parts, all.len() > 1 || common.is_some()))
-        }
+        _ => Ok(()),
     }?;
-    let Some(common) = common else { return Ok(()) };
-    common.restore(&mut Client::connect(&args.addr, args.password.as_deref())?)?;
-    common.misses_none(&all)
+    let several = all.len() > 1 || common.is_some();
+    // One that was dropped comes last: keys with its prefix may have been written since, and are in `default`.
+    let last_run = Common::read(&args.dir).ok().flatten();
+    let is_old = |parts: &&Vec<Part>| {
+        last_run.as_ref().is_some_and(|it| it.has_left_out(parts[0].1.whose()))
+    };
+    let (old, last): (Vec<_>, Vec<_>) = all.iter().partition(is_old);
+    last.iter().try_for_each(|parts| restore(args, parts, several))?;
+    let failed = old.iter().filter_map(|parts| {
+        let why = restore(args, parts, several).err()?;
+        Some(format!("keyspace {}, of an earlier run, is not restored: {why}", parts[0].1.whose()))
+    });
+    let mut failed: Vec<Failure> = failed.collect();
+    if let Some(common) = common {
+        let client = Client::connect(&args.addr, args.password.as_deref());
+        failed.extend(client.and_then(|mut it| common.restore(&mut it)).err());
+        failed.extend(common.misses_none(&all).err());
+    }
+    if failed.is_empty() { Ok(()) } else { Err(failed.join("\n")) }
 }
 
 /// A keyspace, from the backups of all its partitions; as one of `several`, unless that was done before.
@@ -88,6 +102,10 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     for part @ (dir, manifest) in parts {
         let at = args.at.or(moment::of(dir)?).unwrap_or(manifest.last().index);
         let (state, id) = (state(part, at)?, backup_id(manifest, at)?);
+        // It may be all that is left.
+        if let Err(why) = read::is_as_served(dir, manifest, &state) {
+            out::line(format_args!("WARNING: {why}"));
+        }
         let (dir, name, keys) = (dir.display(), &manifest.keyspace, state.keys());
         out::line(format_args!("{dir}: whole; {keys} keys of keyspace {name} at position {at}"));
         reachable(&state, keyspace, &names)?;
@@ -126,17 +144,15 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
 
 /// The clauses by which it is declared. It stays cut as it was, since each partition is filled by itself.
 fn contract(args: &Restore, manifest: &Manifest) -> Result<String, Failure> {
-    let clauses = match &args.contract {
-        None => return Ok(manifest.contract.clone()),
-        Some(own)
-            if own
-                .split_whitespace()
-                .any(|it| ["PARTITION", "PARTITIONS"].contains(&&*it.to_uppercase())) =>
-        {
-            own.clone()
-        }
-        Some(own) => format!("{own} {}", cut_of(&manifest.contract)),
-    };
+    let Some(own) = &args.contract else { return Ok(manifest.contract.clone()) };
+    let says = |word: &str| own.split_whitespace().any(|it| it.eq_ignore_ascii_case(word));
+    let mut clauses = own.clone();
+    if !says("PARTITION") && !says("PARTITIONS") {
+        clauses = format!("{clauses} {}", cut_of(&manifest.contract));
+    }
+    if !says("TABLE") {
+        clauses = format!("{clauses} TABLE {}", table_of(&manifest.contract));
+    }
     is_cut_alike(&manifest.contract, (manifest.whose(), &spelt_out(&clauses)?))?;
     Ok(clauses)
 }
@@ -159,7 +175,7 @@ fn means(clauses: &str, contract: &str) -> bool {
 fn is_cut_alike(clauses: &str, (name, contract): (&str, &str)) -> Result<(), Failure> {
     let before = spelt_out(clauses)?;
     let (before, now) = (cut_of(&before), cut_of(contract));
-    if before == now {
+    if are_alike(before, now) {
         Ok(())
     } else {
         Err(format!("the backup has `{before}`, keyspace {name} `{now}`"))

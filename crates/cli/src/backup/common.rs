@@ -64,6 +64,11 @@ impl Common {
         Common { keyspaces, ..self }
     }
 
+    /// Whether the last run did not take this keyspace. Older releases and salvages do not say.
+    pub(crate) fn has_left_out(&self, keyspace: &str) -> bool {
+        !self.keyspaces.is_empty() && self.keyspaces.iter().all(|it| it != keyspace)
+    }
+
     /// Fails if a keyspace that was backed up is not among `all` that the folder has.
     pub(crate) fn misses_none(&self, all: &[Vec<Part>]) -> Result<(), Failure> {
         let mut lost = self.keyspaces.clone();

@@ -87,7 +87,8 @@ fn entries(
         }
         Ok(())
     })?;
-    Ok(Some(Place { after: last.index, ..place }.file(name, Kind::Log, written)))
+    let state = first.number("sum").ok().map(|sum| format!("{sum:016x}"));
+    Ok(Some(File { state, ..Place { after: last.index, ..place }.file(name, Kind::Log, written) }))
 }
 
 fn nothing_new(dir: &Path, since: u64) {

@@ -37,6 +37,11 @@ pub(crate) fn cut_of(contract: &str) -> &str {
     contract.get(from..to).unwrap_or_default()
 }
 
+/// Whether two cuts put each key into the same partition.
+pub(crate) fn are_alike(one: &str, other: &str) -> bool {
+    one == other || [one, other].iter().all(|cut| cut.starts_with("PARTITIONS 1 "))
+}
+
 /// Where a contract says that keys are kept.
 pub(crate) fn table_of(contract: &str) -> &'static str {
     if contract.contains("TABLE disk") { "disk" } else { "memory" }
@@ -78,6 +83,23 @@ pub(super) fn within(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(paths.iter().map(|dir| within(dir)).collect::<Result<Vec<_>, _>>()?.concat())
 }
 
+/// Refuses a backup that no run for `keyspace` into `dir` would add to: a restore might take it instead of the newer.
+pub(super) fn belongs(
+    (part, held): (&Path, &Manifest),
+    keyspace: &str,
+    dir: &Path,
+) -> Result<(), Failure> {
+    let folder = if expected(held) > 1 { part.parent() } else { Some(part) };
+    if held.whose() == keyspace && folder == Some(dir) {
+        return Ok(());
+    }
+    Err(format!(
+        "{}: holds another backup, of keyspace {}: move it out, or take another folder",
+        part.display(),
+        held.whose()
+    ))
+}
+
 /// A partition's folder, and what is in it.
 pub(crate) type Part = (PathBuf, Manifest);
 
@@ -93,7 +115,8 @@ pub(crate) fn complete(dir: &Path) -> Result<Vec<Vec<Part>>, Failure> {
         if count != expected {
             let dir = dir.display();
             return Err(format!(
-                "{dir}: keyspace {name} has {expected} partitions, the backup {count}"
+                "{dir}: keyspace {name} has {expected} partitions, the backup {count}: back it up again, or \
+                 move its folder away"
             ));
         }
         Ok(parts.to_vec())

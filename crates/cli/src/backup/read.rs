@@ -100,6 +100,20 @@ pub(crate) fn replay(
     Ok((state, has_closed))
 }
 
+/// Fails if the keyspace is known to have held something else at the position of `state`.
+pub(crate) fn is_as_served(dir: &Path, manifest: &Manifest, state: &Replay) -> Result<(), Failure> {
+    let (at, own) = (state.index(), format!("{:016x}", state.sum()));
+    let last = manifest.chain(at)?.last().filter(|file| file.index == at);
+    match last.and_then(|file| file.state.as_ref()).filter(|served| **served != own) {
+        None => Ok(()),
+        Some(served) => Err(format!(
+            "{}: at position {at} it sums up to {own}, the keyspace did to {served}: a replica that it was taken \
+             from has differed from the others",
+            dir.display()
+        )),
+    }
+}
+
 /// Checks everything in the folder: every byte, and that each run of files makes a state. Answers what it found.
 pub(crate) fn verify(dir: &Path, planted: Planted) -> Result<Vec<String>, Failure> {
     let manifest = Manifest::read(dir)?;
@@ -120,6 +134,8 @@ pub(crate) fn verify(dir: &Path, planted: Planted) -> Result<Vec<String>, Failur
             continue;
         }
         let state = state(dir, &manifest, file.index, planted)?;
+        is_as_served(dir, &manifest, &state)
+            .map_err(|why| format!("{why}; take another folder"))?;
         said.push(format!("  whole: {} keys at position {}", state.keys(), state.index()));
     }
     if let Some(at) = super::moment::of(dir)? {

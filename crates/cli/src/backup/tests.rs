@@ -61,7 +61,7 @@ fn entry(kind: Kind, after: u64, index: u64) -> File {
     let (name, tail) = (format!("file-{index}"), String::from("7"));
     let (term, time, keys, bytes, chunks) = (1, 2, 3, 4, 5);
     let checksum = "00000000000000ff".into();
-    File { name, kind, after, index, term, tail, time, keys, bytes, chunks, checksum }
+    File { name, kind, after, index, term, tail, time, keys, bytes, chunks, checksum, state: None }
 }
 
 fn manifest() -> Manifest {

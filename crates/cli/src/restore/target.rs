@@ -3,7 +3,7 @@
 use super::{CHUNK, Restore};
 use crate::backup::Progress;
 use crate::backup::parts::{
-    confirmed, contract_of, cut_of, is_up_to_date, keyspaces, partitions, table_of,
+    are_alike, confirmed, contract_of, cut_of, is_up_to_date, keyspaces, partitions, table_of,
 };
 use crate::client::{Client, Fields};
 use crate::{Failure, out};
@@ -70,9 +70,8 @@ impl<'a> Target<'a> {
             return self.close_default(contract, wanted);
         }
         if !self.keyspaces()?.iter().any(|known| known == name) {
-            let mut words = vec!["ATOLL", "RESTORE", "CREATE", name];
-            words.extend(contract.split_whitespace());
-            match self.client.ask(&words) {
+            let words: Vec<&[u8]> = contract.split_whitespace().map(str::as_bytes).collect();
+            match self.say("CREATE", name, &words) {
                 Err(why) if why.contains("exists already") => {} // It is not listed while it is being declared.
                 created => return created.map(|_| true),
             }
@@ -135,7 +134,7 @@ impl<'a> Target<'a> {
     pub(super) fn partitions(&mut self, contract: &str) -> Result<Vec<String>, Failure> {
         let (name, is_closed) = (self.name, self.is_closed()?);
         let now = partitions(&mut self.client, name)?;
-        if !is_closed || now.cut != cut_of(contract) {
+        if !is_closed || !are_alike(&now.cut, cut_of(contract)) {
             return Err(format!("keyspace {name} was opened, split or dropped meanwhile"));
         }
         Ok(now.names)
@@ -144,16 +143,26 @@ impl<'a> Target<'a> {
     /// A restore that was cut off early has left a declaration: what for shows only once that is through.
     fn is_closed(&mut self) -> Result<bool, Failure> {
         let name = self.name;
-        let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        let mut since = Instant::now();
+        loop {
             let shown = confirmed(&mut self.client, name)?;
             let state = shown.text("state")?;
             if state != "being declared" {
                 return Ok(state == "being restored");
             }
+            if since.elapsed() > PATIENCE && self.args.abandon {
+                return Err(format!(
+                    "keyspace {name} is still being declared: try again when it is"
+                ));
+            }
+            if since.elapsed() > PATIENCE {
+                out::line(format_args!(
+                    "keyspace {name} is still being declared: others are searched for its keys"
+                ));
+                since = Instant::now();
+            }
             std::thread::sleep(PAUSE);
         }
-        Err(format!("keyspace {name} is still being declared: try again when it is"))
     }
 
     fn status(&mut self, name: &str) -> Result<Status, Failure> {
@@ -268,9 +277,10 @@ impl<'a> Target<'a> {
     }
 }
 
-/// Whether each partition was filled from this backup.
+/// Whether each partition was filled from this backup, or split off since.
 fn is_of(all: &[Status], wanted: &[Wanted]) -> bool {
-    all.iter().map(|it| (it.id, it.is_whole)).eq(wanted.iter().map(|it| (it.id, true)))
+    let filled = all.iter().filter(|it| it.id != NOTHING);
+    filled.map(|it| (it.id, it.is_whole)).eq(wanted.iter().map(|it| (it.id, true)))
 }
 
 fn taken(all: &[Status]) -> u64 {

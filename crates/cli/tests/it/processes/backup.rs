@@ -544,6 +544,57 @@ fn no_position_is_restored_at_which_keys_were_elsewhere() {
     does(&cluster, &["FLUSHDB"]);
     backup_all(&cluster, &dir);
     fails(restore(&cluster, 1, &dir, &["--at", &halved]), "may have been split");
-    let (done, said) = restore(&cluster, 1, &dir, &["--at", &whole]);
+    let (done, said) = restore(&Cluster::start(""), 1, &dir, &["--at", &whole]);
     assert!(done && said.contains(": 2 keys"), "{said}");
+}
+
+#[test]
+fn entries_that_lead_to_another_state_than_the_keyspace_had_are_named() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let mut client = cluster.client(1);
+    assert_eq!(client.text("KEYSPACE CREATE account TABLE disk"), "OK");
+    for set in ["SET account:a 1", "SET account:b 2"] {
+        assert_eq!(client.text(set), "OK");
+        assert!(backup(&cluster, 1, &dir).0);
+    }
+    let verify = || atoll(&["backup", "verify", dir.to_str().expect("a path")]);
+    assert!(verify().0);
+    let manifest = std::fs::read_to_string(dir.join("MANIFEST")).expect("written");
+    let body =
+        manifest[..manifest.rfind("xxh3").expect("sealed")].replace("state\": \"", "state\": \"f");
+    let sealed = format!("{body}xxh3 {:016x}\n", storage::hash_of(body.as_bytes()));
+    std::fs::write(dir.join("MANIFEST"), sealed).expect("writable");
+    let (done, said) = verify();
+    assert!(!done && said.contains("has differed from the others"), "{said}");
+    let new = Cluster::start("");
+    let (done, said) = restore(&new, 1, &dir, &["--contract", "REPLICATION raft N=1"]);
+    assert!(done && said.contains("WARNING"), "{said}");
+    assert!(new.client(1).text("KEYSPACE SHOW account").contains("TABLE disk"));
+}
+
+#[test]
+fn what_earlier_runs_have_left_in_a_folder_never_passes_for_the_last() {
+    let ((_guard, dir), old, new) = (folder(), Cluster::start(""), Cluster::start(""));
+    let (create, alone) = ("KEYSPACE CREATE account PARTITIONS 2", dir.with_extension("alone"));
+    does(&old, &[create, "SET account:1 old", "KEYSPACE CREATE b"]);
+    backup_all(&old, &dir);
+    assert!(backup(&old, 1, &alone).0);
+    let (addr, path) = (old.client_address(1).to_string(), alone.to_str().expect("a path"));
+    fails(atoll(&["backup", "--addr", &addr, "--all", path]), "holds another backup");
+    fails(backup(&old, 1, &dir), "holds another backup");
+
+    // As a first run that was cut off.
+    std::fs::remove_dir_all(alone.join("0001")).expect("there");
+    std::fs::remove_file(alone.join("MOMENT")).expect("there");
+    does(&old, &["KEYSPACE DROP account", create]);
+    fails(backup(&old, 1, &alone), "of an earlier account/0");
+    fails(atoll(&["backup", "verify", path]), "the backup 1");
+
+    does(&old, &["KEYSPACE DROP account", "SET account:1 new"]);
+    backup_all(&old, &dir);
+    assert!(restore(&new, 1, &dir.join("b"), &[]).0);
+    does(&new, &["KEYSPACE SPLIT b AT m"]);
+    while new.client(1).text("KEYSPACE SHOW b").contains(" -> ") {}
+    fails(restore(&new, 1, &dir, &[]), "keyspace account, of an earlier run, is not restored");
+    assert_eq!(new.client(1).text("GET account:1"), "new");
 }
