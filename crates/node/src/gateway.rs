@@ -11,6 +11,7 @@
 //! | `route` | which group serves a command |
 //! | `spread` | one command over several groups, each key by itself |
 //! | `ops` | requests to groups: sent, sent again, answered, given up |
+//! | `writes` | which writes are open, and which wait behind one that was given up |
 //! | `finish`, `expire` | from outcomes to replies; if none came in time |
 //! | `local` | commands answered here: HELLO, AUTH, SELECT, ... |
 //! | `config` | CONFIG |
