@@ -26,6 +26,9 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     } else {
         return Err("--nemesis acts on a cluster of its own: leave --addr out".into());
     };
+    if cluster.is_none() {
+        Recorder::new(args, addresses.clone())?.has_new_keys()?; // Apart: its time runs from when it is made.
+    }
     let recorder = Recorder::new(args, addresses)?;
     let (origin, until) = recorder.times();
     let program = Program { troubles: &args.nemesis, seed: args.seed, origin, until };

@@ -64,6 +64,26 @@ impl Recorder {
         })
     }
 
+    /// Refuses keys that are there: they may be somebody's, and a checker takes their values for garbage.
+    pub(crate) fn has_new_keys(&self) -> Result<(), Failure> {
+        let connect =
+            |at: &String| Client::within(at, self.password.as_deref(), self.patience).ok();
+        let Some(mut client) = self.addresses.iter().find_map(connect) else { return Ok(()) };
+        let names = (0..self.keys).map(|key| format!("k{key}")).chain(["last".into()]);
+        for key in names.map(|name| format!("{}{name}", self.prefix)) {
+            match client.ask(&["EXISTS", &key]) {
+                Ok(Wire::Int(0)) => {}
+                Ok(_) => {
+                    return Err(format!(
+                        "the key {key} exists and would be overwritten: choose another --prefix"
+                    ));
+                }
+                Err(why) => return Err(format!("cannot tell whether the key {key} exists: {why}")),
+            }
+        }
+        Ok(())
+    }
+
     /// When the history began, and when clients stop asking.
     pub(crate) fn times(&self) -> (Instant, Instant) {
         (self.origin, self.until)

@@ -33,6 +33,7 @@ impl Judgement {
             Judgement::Noise(low, high) if low <= 0.0 || !(low..=high).contains(&ratio) => {
                 Judgement::Unknown
             }
+            Judgement::Differs(low, _) if (low > 1.0) != (ratio > 1.0) => Judgement::Unknown,
             other => other,
         }
     }
@@ -63,9 +64,10 @@ fn blocks(values: &[f64]) -> Option<(f64, f64, f64)> {
     if values.len() < LEAST_SECONDS {
         return None;
     }
-    let size = (values.len() as f64).sqrt().floor() as usize;
+    let parts = values.len() / values.len().isqrt();
+    let block = |nth| &values[nth * values.len() / parts..(nth + 1) * values.len() / parts];
     let means: Vec<f64> =
-        values.chunks_exact(size).map(|block| block.iter().sum::<f64>() / size as f64).collect();
+        (0..parts).map(block).map(|it| it.iter().sum::<f64>() / it.len() as f64).collect();
     assert!(means.len() >= LEAST_BLOCKS, "the least seconds make the least blocks");
     let count = means.len() as f64;
     let mean = means.iter().sum::<f64>() / count;
@@ -117,7 +119,7 @@ pub(crate) fn lines(a: &Run, b: &Run) -> Vec<Line> {
         format!("{first:.0}"),
         format!("{second:.0}"),
         ratio(first, second),
-        judge(&rates(a), &rates(b)).text(),
+        judge(&rates(a), &rates(b)).of(second / first).text(),
     ]];
     let (of_a, of_b) = (a.latency(), b.latency());
     for (name, quantile) in QUANTILES.into_iter().filter(|_| !of_a.is_empty() && !of_b.is_empty()) {

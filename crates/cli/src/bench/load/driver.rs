@@ -10,11 +10,11 @@ use wire::resp::{Incoming, ReplyParser};
 /// What is fixed for a run; times in nanoseconds from its start.
 #[derive(Clone, Debug)]
 pub(crate) struct Rules {
-    /// Operations meant to start before are in no percentile.
+    /// Operations that end before are not counted.
     pub(crate) warm: u64,
     /// No operation starts at or after this.
     pub(crate) end: u64,
-    /// How many counted operations start; `u64::MAX` for as many as there is time for.
+    /// How many operations start after that; `u64::MAX` for as many as there is time for.
     pub(crate) requests: u64,
     /// Commands under way per connection.
     pub(crate) pipeline: usize,
@@ -37,8 +37,9 @@ struct Waiting {
 #[derive(Debug, Default)]
 struct Lane {
     up: bool,
-    /// The password was sent and not answered.
+    /// The password was sent and not answered; and when that was first seen.
     greets: bool,
+    greeted: Option<u64>,
     is_free: bool,
     is_dirty: bool,
     out: Vec<u8>,
@@ -89,7 +90,7 @@ impl Driver {
         assert!(!lane.up && lane.waiting.is_empty() && lane.out.is_empty(), "it was down");
         lane.up = true;
         if let Some(password) = &self.rules.password {
-            lane.greets = true;
+            (lane.greets, lane.greeted) = (true, None);
             wire::resp::command(&[b"AUTH", password.as_bytes()], &mut lane.out);
             self.soil(at);
         } else {
@@ -205,26 +206,23 @@ impl Driver {
 
     fn finish(&mut self, waiting: &Waiting, answer: Answer, text: Option<&str>, now: u64) {
         self.source.over(&waiting.op);
-        if let Some(at) = now.checked_sub(self.rules.warm).filter(|_| answer.is_ok()) {
-            self.tally.succeeded(at);
-        }
-        let Some(intended) = waiting.intended.checked_sub(self.rules.warm) else { return };
+        // Also what was begun in the warm-up: a stall that begins there would else show nowhere.
+        let Some(at) = now.checked_sub(self.rules.warm) else { return };
         if let (Err(error), Some(text)) = (answer, text) {
             self.tally.text(error, text);
         }
-        let from = self.rules.warm;
-        let (sent, at) = (waiting.sent - from, now - from);
-        self.tally.add(&Done { kind: waiting.op.kind, answer, intended, sent, at });
+        let (latency, service) = (now - waiting.intended, now - waiting.sent);
+        self.tally.add(&Done { kind: waiting.op.kind, answer, latency, service, at });
     }
 
     /// Lanes that wait for an answer for longer than patience lasts: close them.
-    pub(crate) fn overdue(&self, now: u64) -> Vec<usize> {
-        let late = |lane: &Lane| {
-            let asked = lane.waiting.front().map(|waiting| waiting.asked);
-            asked.is_some_and(|asked| now.saturating_sub(asked) > self.rules.patience)
+    pub(crate) fn overdue(&mut self, now: u64) -> Vec<usize> {
+        let late = |(at, lane): (usize, &mut Lane)| {
+            let greeted = lane.greets.then(|| *lane.greeted.get_or_insert(now));
+            let asked = greeted.or(lane.waiting.front().map(|waiting| waiting.asked))?;
+            (now.saturating_sub(asked) > self.rules.patience).then_some(at)
         };
-        let lanes = self.lanes.iter().enumerate();
-        lanes.filter(|(_, lane)| late(lane)).map(|(at, _)| at).collect()
+        self.lanes.iter_mut().enumerate().filter_map(late).collect()
     }
 
     /// When the next operation is due.
@@ -240,7 +238,7 @@ impl Driver {
 
     /// Whether no time ends the run, and no lane has had a connection for longer than patience lasts.
     pub(crate) fn is_forsaken(&mut self, now: u64) -> bool {
-        if self.lanes.iter().any(|lane| lane.up) {
+        if self.lanes.iter().any(|lane| lane.up && !lane.greets) {
             self.connected = now;
         }
         self.rules.end == u64::MAX && now - self.connected > self.rules.patience

@@ -156,7 +156,7 @@ impl Run {
             length: counted.length,
             loaded: loaded.map(|took| (plan.keys, took)),
             kinds: kinds.collect(),
-            seconds: counted.seconds.iter().map(SecondOf::of).collect(),
+            seconds: counted.seconds.clone(),
             texts: texts.map(|(error, text)| (error.name().to_owned(), text.clone())).collect(),
             late: Late {
                 longest_wait: late.longest,

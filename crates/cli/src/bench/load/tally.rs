@@ -18,13 +18,14 @@ pub(crate) fn latencies() -> Latencies {
     Histogram::new_with_bounds(1, HOUR, 3).expect("1 to an hour at three digits is a valid range")
 }
 
-/// One operation that is over; times in nanoseconds from the start of what is counted.
+/// One operation that is over; times in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Done {
     pub(crate) kind: Kind,
     pub(crate) answer: Answer,
-    pub(crate) intended: u64,
-    pub(crate) sent: u64,
+    pub(crate) latency: u64,
+    pub(crate) service: u64,
+    /// From the start of what is counted.
     pub(crate) at: u64,
 }
 
@@ -51,8 +52,8 @@ impl OfKind {
         match done.answer {
             Ok(found) => {
                 self.nothing += u64::from(found == Found::Nothing);
-                self.latency.saturating_record(done.at - done.intended);
-                self.service.saturating_record(done.at - done.sent);
+                self.latency.saturating_record(done.latency);
+                self.service.saturating_record(done.service);
             }
             Err(error) => self.errors.add(error),
         }
@@ -69,7 +70,6 @@ impl OfKind {
 /// What came to its end within one second.
 #[derive(Clone, Debug)]
 pub(crate) struct Second {
-    /// Also those that were meant to start in the warm-up: they are in no percentile.
     pub(crate) succeeded: u64,
     pub(crate) errors: Errors,
     /// Arrivals that were given up, never sent.
@@ -108,23 +108,15 @@ pub(crate) struct Tally {
 
 impl Tally {
     pub(crate) fn add(&mut self, done: &Done) {
-        assert!(
-            done.intended <= done.sent && done.sent <= done.at,
-            "meant, sent, over: in this order"
-        );
+        assert!(done.service <= done.latency, "meant, sent, over: in this order");
         self.turn(done.at);
         self.last = self.last.max(done.at);
         self.kinds.entry(done.kind).or_default().add(done);
+        self.second.succeeded += u64::from(done.answer.is_ok());
         match done.answer {
-            Ok(_) => self.second.latency.saturating_record(done.at - done.intended),
+            Ok(_) => self.second.latency.saturating_record(done.latency),
             Err(error) => self.second.errors.add(error),
         }
-    }
-
-    /// A success at `at`, whenever it was meant to start: a server that is overloaded answers old questions only.
-    pub(crate) fn succeeded(&mut self, at: u64) {
-        self.turn(at);
-        self.second.succeeded += 1;
     }
 
     pub(crate) fn dropped(&mut self, count: u64, at: u64) {

@@ -4,6 +4,7 @@ use super::choice::Chooser;
 use super::driver::{Driver, Lateness, Rules};
 use super::pace::{Pace, Schedule};
 use super::plan::{Length, Plan};
+use super::record::SecondOf;
 use super::sockets::Sockets;
 use super::source::{Drawn, Inserts, Source};
 use super::tally::{SECOND, Second, Tally};
@@ -22,7 +23,7 @@ use stdx::Prng;
 pub(crate) struct Counted {
     pub(crate) tally: Tally,
     /// By number, as far as the run went.
-    pub(crate) seconds: Vec<Second>,
+    pub(crate) seconds: Vec<SecondOf>,
     /// How long was counted, in nanoseconds.
     pub(crate) length: u64,
     pub(crate) lateness: Lateness,
@@ -139,6 +140,7 @@ fn run(
     let origin = Instant::now();
     let (send, seconds) = channel::<(u64, Second)>();
     let mut all: BTreeMap<u64, (usize, Second)> = BTreeMap::new();
+    let mut counted = Counted::default();
     let ends: Vec<Result<End, Failure>> = std::thread::scope(|scope| {
         let spawn = |part: Part| {
             let send = send.clone();
@@ -152,11 +154,13 @@ fn run(
             *heard += 1;
             if *heard == threads {
                 each(number, sum);
+                // Each thread hands them in in order. Their histograms would take a gigabyte an hour.
+                counted.seconds.push(SecondOf::of(sum));
+                all.remove(&number);
             }
         }
         handles.into_iter().map(|handle| handle.join().expect("a panic ends the process")).collect()
     });
-    let mut counted = Counted::default();
     for end in ends {
         let end = end?;
         counted.tally.merge(&end.tally);
@@ -168,7 +172,8 @@ fn run(
     }
     counted.length = length.unwrap_or(counted.tally.last).max(1);
     let whole = usize::try_from(counted.length.div_ceil(SECOND)).unwrap_or(usize::MAX);
-    counted.seconds = all.into_values().take(whole).map(|(_, second)| second).collect();
+    counted.seconds.extend(all.values().map(|(_, second)| SecondOf::of(second)));
+    counted.seconds.truncate(whole);
     Ok(counted)
 }
 

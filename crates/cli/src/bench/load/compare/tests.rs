@@ -68,3 +68,11 @@ fn one_long_stall_is_not_called_noise() {
     assert_eq!(judge(&calm, &stalled).of(1_000.0), Judgement::Unknown);
     assert!(matches!(judge(&calm, &calm).of(1.0), Judgement::Noise(..)));
 }
+
+#[test]
+fn the_last_seconds_count_and_no_judgement_contradicts_its_ratio() {
+    let mut stalled = [200.0; 14];
+    stalled[12..].fill(0.0);
+    assert!(matches!(judge(&[200.0; 14], &stalled), Judgement::Noise(low, _) if low < 0.85));
+    assert_eq!(judge(&[1.0; 9], &[2.0; 9]).of(0.5), Judgement::Unknown);
+}

@@ -176,7 +176,7 @@ fn a_warm_up_counts_nothing_and_requests_end_the_run() {
         now += 4 * MS;
         driver.received(0, b"$-1\r\n", now).unwrap();
     }
-    assert_eq!(driver.tally.kinds[&Kind::Get].latency.len(), 3);
+    assert_eq!(driver.tally.kinds[&Kind::Get].latency.len(), 4, "and the one from 8 to 12");
     assert_eq!(now, 24 * MS, "started at 12, 16 and 20");
 }
 
@@ -241,4 +241,25 @@ fn a_run_of_so_many_requests_does_not_wait_for_a_server_for_ever() {
     assert!(!driver.is_forsaken(10_000 * MS));
     driver.down(0, 10_000 * MS, "closed");
     assert!(!driver.is_forsaken(16_000 * MS) && driver.is_forsaken(16_001 * MS));
+}
+
+#[test]
+fn a_stall_that_begins_in_the_warm_up_is_counted() {
+    let rules = Rules { warm: 2_000 * MS, ..rules(9_000 * MS) };
+    let mut driver = Driver::new(rules, source("get=1", 10), Pace::Closed, 2);
+    (0..2).for_each(|at| driver.up(at));
+    driver.fill(1_500 * MS);
+    driver.received(0, b"$-1\r\n", 5_000 * MS).unwrap();
+    driver.down(1, 7_500 * MS, "no answer");
+    let counted = &driver.tally.kinds[&Kind::Get];
+    assert!(counted.latency.max() >= 3_500 * MS && counted.errors.unknown == 1);
+}
+
+#[test]
+fn a_password_that_is_not_answered_is_not_waited_for_for_ever() {
+    let rules = Rules { password: Some("secret".into()), ..rules(u64::MAX) };
+    let mut driver = Driver::new(rules, source("get=1", 10), Pace::Closed, 1);
+    driver.up(0);
+    assert!(driver.overdue(MS).is_empty());
+    assert!(driver.overdue(6_002 * MS) == [0] && driver.is_forsaken(6_002 * MS));
 }

@@ -30,7 +30,7 @@ pub(crate) fn made_up(seed: u64, rate: u64, seconds: u64) -> Run {
         second.dropped = prng.below(3);
         counted.lateness.dropped += second.dropped;
         counted.tally.kinds.entry(Kind::Get).or_default().errors.add(Error::Unknown);
-        counted.seconds.push(second);
+        counted.seconds.push(SecondOf::of(&second));
     }
     counted.tally.text(Error::Unknown, "UNKNOWN outcome: <b>who knows</b>");
     let line = Line::parse_from(["bench", "--rate", "1000"]);
