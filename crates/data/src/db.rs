@@ -23,6 +23,7 @@ mod growth;
 mod patch;
 mod rehearsal;
 mod sizes;
+mod swelling;
 
 pub use flushed::Flushed;
 pub use sizes::Burden;

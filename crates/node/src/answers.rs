@@ -55,7 +55,7 @@ impl Node {
         if asker.node == self.identity.node {
             self.resolve(now, asker.number, outcome, out);
         } else {
-            self.send_answer(id, asker, outcome, out);
+            self.send_back(now, (id, asker), outcome, out);
         }
     }
 

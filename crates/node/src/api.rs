@@ -59,6 +59,8 @@ pub enum Request {
     Dismissed,
     /// The node is about to be stopped: others are to lead what it leads ([`crate::Node::is_resigning`]).
     Resign,
+    /// No more commands will come: clients that wait for an element are told to go elsewhere.
+    Drain,
     /// The log has a [flaw](storage::Flaw). Said every few dozen milliseconds until it is gone.
     Vacate {
         /// The node is to need no record below this.

@@ -61,6 +61,8 @@ pub(crate) struct Census {
     pub(crate) staging: BTreeSet<GroupId>,
     /// Groups whose replicas were not all seen to be equal since something changed.
     pub(crate) unsettled: BTreeSet<GroupId>,
+    /// Groups that have not caught up since the node started (`readiness`).
+    pub(crate) behind: BTreeMap<GroupId, Option<crate::readiness::Goal>>,
     /// The group that the scan of `compare` comes to next.
     pub(crate) scanned: GroupId,
 }
@@ -134,6 +136,7 @@ impl Census {
         self.state -= group.counted.bytes;
         self.queued -= group.counted.queued;
         self.unsettled.remove(&id);
+        self.behind.remove(&id);
         self.staging.remove(&id);
     }
 
@@ -161,14 +164,13 @@ impl Census {
 impl Node {
     /// A replica is here from now on.
     pub(crate) fn hold(&mut self, id: GroupId, mut group: Group) {
+        // Also one that was declared while this node was away.
+        if self.steps == 0 || self.census.behind.contains_key(&crate::CATALOG_GROUP) {
+            self.census.behind.insert(id, None);
+        }
         self.census.add(id, &mut group);
         self.groups.all.insert(id, Box::new(group));
         self.tend_from_now(id);
-    }
-
-    /// Whether every replica here knows a leader, or is known to be damaged.
-    pub fn is_ready(&self) -> bool {
-        self.census.with_leader() == self.census.len()
     }
 
     /// Asserts of one group what holds of all: a different one each time it is called, so that the cost does not grow

@@ -78,7 +78,7 @@ use crate::api::ConnId;
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use stdx::{Bytes, Duration, Instant, Numbered};
+use stdx::{Bytes, Duration, Instant, NodeId, Numbered};
 use wire::resp::{Args, Reply, Version};
 
 /// Everything the gateway of one node knows.
@@ -316,6 +316,8 @@ pub(crate) struct Op {
     /// The term in which our own leader appended it: no need to propose it again while it lasts.
     pub(crate) appended: Option<u64>,
     pub(crate) tried: Option<Instant>,
+    /// The other node that it was last meant for.
+    pub(crate) asked: Option<NodeId>,
     /// Its group has it among those who wait for an element.
     pub(crate) waits: bool,
 }

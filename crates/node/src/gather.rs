@@ -11,12 +11,13 @@
 //! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
 //!
 //! No round begins while writers outrun a copy of their keys (`reshard`) or a learner (`chase`), for a part of their
-//! time ([`PATIENCE`]).
+//! time ([`PATIENCE`]). Nor does one take more than memory may have room for (`swell`).
 //!
 //! Clients that give up write again, so a leader that is heard and cannot commit would take writes for ever. Beyond a
 //! backlog it takes none ([`Node::takes_writes`]): gateways send them again, until their time is up.
 
 mod chase;
+mod swell;
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
@@ -27,6 +28,7 @@ use chase::{Chase, Gap};
 use protocol::Effects;
 use raft::{Entry, Raft};
 use stdx::{Duration, Instant, Mutant, Now, Planted};
+pub(crate) use swell::Swell;
 
 /// So many bytes of a group wait for no other round: beside them, what a round costs by itself is little.
 const ENOUGH: usize = 64 << 10;
@@ -156,8 +158,16 @@ impl Node {
             if self.holds_back(now, id) {
                 continue;
             }
-            let waiting = self.gathered.0.remove(&id).expect("just seen");
+            let (count @ 1.., swell) = self.fitting(id) else { continue };
+            let mut waiting = self.gathered.0.remove(&id).expect("just seen");
+            let (rest, patient_until) = (waiting.bodies.split_off(count), waiting.patient_until);
             self.begin_round(now, id, waiting, out);
+            self.note_swell(swell);
+            rest.into_iter().for_each(|body| self.gather_write(id, body));
+            if let Some(rest) = self.gathered.0.get_mut(&id).filter(|it| !it.scripts) {
+                rest.patient_until = patient_until;
+                self.timers.no_later(Timer::Rounds, now.mono + ROUND_TRIP); // That round may have been empty.
+            }
         }
     }
 

@@ -271,7 +271,7 @@ impl Group {
         (self.raft.quorum_heard(now.mono), of, protocol::quorum::majority(of))
     }
 
-    pub(crate) fn status(&self, now: Now) -> ReplicaStatus {
+    pub(crate) fn status(&self, now: Now, behind: bool) -> ReplicaStatus {
         ReplicaStatus {
             keyspace: self.info.keyspace.name.clone(),
             term: self.raft.term(),
@@ -285,6 +285,7 @@ impl Group {
             spooled: self.spool.as_ref().map_or(0, |spool| spool.bytes()),
             quarantined: self.is_quarantined(),
             stalled: self.raft.is_stalled(now.mono),
+            behind,
             damaged: None,
         }
     }

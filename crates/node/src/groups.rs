@@ -96,6 +96,9 @@ impl Node {
         while let Some((id, output)) = self.said.pop_front() {
             match output {
                 raft::Output::Committed { entries } => self.committed(now, id, entries, out),
+                raft::Output::ReadReady { context: crate::readiness::CONTEXT, index } => {
+                    self.set_goal(now, id, index, out);
+                }
                 raft::Output::ReadReady { context, index } => {
                     self.read_ready(now, id, context, index, out);
                 }
@@ -126,6 +129,7 @@ impl Node {
                     if id == CATALOG_GROUP {
                         self.catalog_changed(now, out);
                     }
+                    self.look_at_goal(now, id, out);
                 }
                 raft::Output::Discard { .. } => {
                     let group = self.groups.get_mut(&id).expect("its core just spoke");
@@ -166,6 +170,8 @@ impl Node {
         self.watch_expiry(now, id);
         if is_lost {
             self.lose_track(Some(id));
+        } else {
+            self.ask_for_goal(now, id, out);
         }
         if let Some(before) = before.filter(|_| leading) {
             self.dismiss_unheard(now, id, before, out);
@@ -369,6 +375,7 @@ impl Node {
         if id == CATALOG_GROUP {
             self.catalog_changed(now, out);
         }
+        self.look_at_goal(now, id, out);
         self.maybe_snapshot(now, id, out);
     }
 

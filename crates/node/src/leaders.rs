@@ -28,6 +28,8 @@
 
 mod chosen;
 
+mod pulse;
+
 use crate::catalog::CATALOG_GROUP;
 use crate::clocks::Reading;
 use crate::contract::TableKind;
@@ -37,8 +39,9 @@ use crate::progress::{Held, ITSELF, Sending};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
+use pulse::Pulse;
 use raft::Raft;
-use stdx::{Duration, Instant, Mutant, NodeId, Now, Position};
+use stdx::{Duration, Instant, Mutant, NodeId, Now};
 use wire::wire_struct;
 
 /// So many groups are handed over in an interval at most.
@@ -108,55 +111,6 @@ pub(crate) struct Leaders {
     is_stuck: bool,
 }
 
-/// How long records take to be durable: one at a time is followed.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Pulse {
-    /// When the one that is followed was persisted.
-    sent: Option<Instant>,
-    last: Instant,
-    /// Where the log ended with the last turn.
-    reached: Position,
-    /// In this interval: how many returned, and how long they took together.
-    count: u32,
-    sum: Duration,
-    /// How long they took in the last interval in which any did.
-    mean: Duration,
-    /// When the next turn is due at the latest.
-    due: Option<Instant>,
-    /// In this interval: when it began, and the sum of the squares of the microseconds by which turns were late.
-    since: Instant,
-    stalls: u128,
-}
-
-impl Pulse {
-    /// All that was persisted when it was sent is durable.
-    pub(crate) fn returned(&mut self, now: Now) {
-        let Some(sent) = self.sent.take() else { return };
-        self.count += 1;
-        self.sum += now.mono.since(sent);
-    }
-
-    /// How long it took in this interval, or when something was last written.
-    fn take(&mut self, now: Instant) -> Duration {
-        let (count, sum) = (core::mem::take(&mut self.count), core::mem::take(&mut self.sum));
-        self.mean = sum.checked_div(count).unwrap_or(self.mean);
-        self.sent.map_or(self.mean, |sent| self.mean.max(now.since(sent))) + self.take_stalls(now)
-    }
-
-    /// A turn has come.
-    fn turned(&mut self, now: Instant) {
-        self.stalls += self.due.take().map_or(0, |due| now.since(due).as_micros().pow(2));
-    }
-
-    /// The mean residual time: a stall is met in proportion to its length, and half of it is left then.
-    fn take_stalls(&mut self, now: Instant) -> Duration {
-        self.turned(now);
-        let interval = now.since(core::mem::replace(&mut self.since, now)).as_micros();
-        let mean = core::mem::take(&mut self.stalls).checked_div(2 * interval).unwrap_or(0);
-        Duration::from_micros(u64::try_from(mean).expect("less than the interval"))
-    }
-}
-
 impl Leaders {
     /// What is on its way to new replicas, from here and from others.
     pub(crate) fn sending(&self) -> impl Iterator<Item = &Sending> {
@@ -180,6 +134,11 @@ impl Leaders {
     /// Whether a peer has said lately that it has no room for more.
     pub(crate) fn is_full(&self, node: NodeId) -> bool {
         self.peers.get(&node).is_some_and(|(_, peer)| peer.full)
+    }
+
+    /// Whether a peer has said lately that it is to lead nothing.
+    pub(crate) fn is_slow(&self, node: NodeId) -> bool {
+        self.peers.get(&node).is_some_and(|(_, peer)| peer.slow)
     }
 
     /// Whether a peer has said lately that it leaves, and holds nothing that others may lack.
@@ -272,7 +231,10 @@ impl Node {
         pulse.due = self.timers.next().map(|at| at.max(now.mono));
         let written = out.reached() > core::mem::replace(&mut pulse.reached, out.reached());
         let due = pulse.sent.is_none() && now.mono.since(pulse.last) >= self.config.heartbeat;
-        if due && written && self.cluster.nodes.len() > 1 {
+        // A follower whose disk hangs is soon sent nothing more, perhaps before a pulse was due.
+        let hangs =
+            out.durable() < out.reached() && now.mono.since(pulse.last) > self.config.election.1;
+        if due && (written || hangs) && self.cluster.nodes.len() > 1 {
             (pulse.sent, pulse.last) = (Some(now.mono), now.mono);
             out.send(self.identity.node, self.packet(Content::Synced));
         }
@@ -329,6 +291,7 @@ impl Node {
             Node::event(out, crate::Event::Disk { hangs: is_stuck });
         }
         let hangs = Some(self.engine.silence(now)).filter(|it| *it >= self.leaders_interval());
+        self.falls_behind(is_stuck || hangs.is_some() || self.disks.is_tight);
         let delay = self.leaders.pulse.take(now.mono).max(hangs.unwrap_or_default());
         let queueing = self.leaders.peers.keys().filter_map(|it| self.rates.queueing(*it)).min();
         let delay = delay.max(queueing.unwrap_or_default());
@@ -397,6 +360,9 @@ impl Node {
     pub(crate) fn hear_standing(&mut self, now: Now, from: NodeId, standing: Standing) {
         self.clocks.heard(now, (self.identity.node, from), &standing.clock);
         self.rates.heard(now, (self.identity.node, from), &standing.clock);
+        if standing.slow && !self.leaders.is_slow(from) {
+            self.hints.retain(|_, leader| *leader != from);
+        }
         self.leaders.heard(now, from, standing);
     }
 
@@ -463,8 +429,11 @@ impl Node {
         let (to, best) = able.min_by_key(|(node, standing)| {
             (core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
+        if self.leaders.resigned {
+            return Some((to, true)); // Any is better than none; and one may seem slow only by its own last stop.
+        }
         let mine = &all[&me];
-        if self.leaders.slow && !self.leaders.resigned && !self.could_elect(group, mine) {
+        if self.leaders.slow && !self.could_elect(group, mine) {
             return None;
         }
         // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.

@@ -41,6 +41,8 @@
 //! | `witness` | a replica with a vote and a log, and no keys |
 //! | `sweep` | what was flushed, dropped, replaced or evicted is freed some at a time |
 //! | `pacing` | followers that are behind take turns on the link to their node |
+//! | `freight` | so do long requests and answers |
+//! | `readiness` | whether a node that has started has caught up |
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |
@@ -76,6 +78,7 @@ mod damage;
 mod detour;
 mod evidence;
 mod expiry;
+mod freight;
 mod gateway;
 mod gather;
 mod group;
@@ -98,6 +101,7 @@ mod progress;
 mod proposal;
 mod quorum;
 mod rates;
+mod readiness;
 mod recover;
 mod repair;
 mod replay;

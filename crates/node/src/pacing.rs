@@ -6,7 +6,7 @@
 //! goes first (as sparse flows do in RFC 8290): who has caught up stays so, and can commit or lead at once.
 //!
 //! Only what was let go here counts as waiting: other traffic can make the line slow, but not stop it.
-//! Quorums have [`Meter`]s of their own (`quorum::backlog`).
+//! Quorums have [`Meter`]s of their own (`quorum::backlog`), and so have long requests and answers (`freight`).
 
 use crate::api::Config;
 use crate::message::GroupId;
@@ -69,6 +69,11 @@ impl Meter {
     /// A message goes.
     pub(crate) fn let_go(&mut self, bytes: u64) {
         (self.fresh, self.waiting) = (self.fresh + bytes, self.waiting + bytes);
+    }
+
+    /// Bytes that were let go, and were still there at the last look.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.waiting
     }
 
     /// Whether another may. A link of which the machine says nothing has no limit.

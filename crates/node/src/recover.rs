@@ -105,6 +105,8 @@ pub(crate) fn rebuild(
         leisure: Default::default(),
         throttle: Default::default(),
         pacers: Default::default(),
+        swells: Vec::new(),
+        freight: Default::default(),
         sweep: Default::default(),
         timers: Default::default(),
         rng,

@@ -75,7 +75,7 @@ pub(crate) struct Disks {
     /// How many bytes of states others could hold, and when they said so.
     capacities: BTreeMap<NodeId, (u64, Instant)>,
     /// Whether the snapshots under way need nearly all the room that is left.
-    is_tight: bool,
+    pub(crate) is_tight: bool,
     /// Groups that write a snapshot as soon as one fits.
     pub(crate) put_off: BTreeSet<GroupId>,
     /// Goes up when replicas are written to.

@@ -76,6 +76,7 @@ pub struct Node {
     pub(crate) rates: crate::rates::Rates,
     pub(crate) throttle: Throttle,
     pub(crate) pacers: BTreeMap<NodeId, crate::pacing::Pacer>,
+    pub(crate) freight: crate::freight::Freight,
     pub(crate) sweep: crate::sweep::Sweep,
     pub(crate) timers: Timers<Timer>,
     pub(crate) rng: Prng,
@@ -84,6 +85,7 @@ pub struct Node {
     pub(crate) gateway: Gateway,
     /// Client writes that are proposed when the turn ends.
     pub(crate) gathered: Gathered,
+    pub(crate) swells: Vec<crate::gather::Swell>,
     /// The groups whose cores are asked about reads then, and whether a follower may answer those.
     pub(crate) unasked: BTreeSet<(GroupId, bool)>,
     /// The groups here in which clients wait for elements.
@@ -175,8 +177,9 @@ impl Node {
 
     /// What `/metrics`, `/readyz`, INFO and the CLI show.
     pub fn status(&self, now: Now) -> Status {
-        let replicas: Vec<ReplicaStatus> =
-            self.groups.values().map(|group| group.status(now)).chain(self.lost()).collect();
+        let served =
+            self.groups().map(|(id, it)| it.status(now, self.census.behind.contains_key(&id)));
+        let replicas: Vec<ReplicaStatus> = served.chain(self.lost()).collect();
         Status {
             ready: self.is_ready(),
             replicas,

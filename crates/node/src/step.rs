@@ -45,6 +45,7 @@ impl Protocol for Node {
             Input::Request(Request::Closed { conn }) => self.closed(conn, out),
             Input::Request(Request::Dismissed) => self.dismissed(out),
             Input::Request(Request::Resign) => self.resign(now, out),
+            Input::Request(Request::Drain) => self.drain(now, out),
             Input::Request(Request::Vacate { before }) => self.vacate(now, before, out),
             Input::Request(Request::Space(space)) => self.face_space(now, space, out),
             Input::Request(Request::Table(answer)) => self.table_answered(now, answer, out),
@@ -67,6 +68,7 @@ impl Protocol for Node {
             }
             if self.unasked.is_empty() {
                 self.work_off_backlogs(now, out);
+                self.move_freight(now, out);
                 return self.feel_pulse(now, out);
             }
             self.ask_reads(now, out);

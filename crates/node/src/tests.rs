@@ -57,6 +57,7 @@ mod rebuilds;
 mod registers;
 mod repairs;
 mod reshard;
+mod restarts;
 mod rounds;
 mod salvage;
 mod scripts;

@@ -19,6 +19,8 @@ use wire::resp::{Args, Limits, Parser, ProtocolError};
 pub(crate) const READ_BYTES: usize = 64 << 10;
 /// After an accept that failed (no file descriptors left), time for some to be closed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// So often it is looked whether a client that is not read has hung up.
+const GLANCE: Duration = Duration::from_millis(100);
 /// A client that began a TLS handshake must end it in this time.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -101,7 +103,7 @@ struct Reader {
     reading: Reading,
     parser: Parser,
     conn: Rc<Conn>,
-    /// False once nothing more will be read: the client closed its half, or broke the protocol.
+    /// False once nothing more will be read: the client closed its half or broke the protocol, or the node drains.
     open: bool,
     /// Bytes read since the last read that finished a command.
     unfinished: usize,
@@ -119,14 +121,16 @@ impl Reader {
         let conn = Rc::clone(&self.conn);
         let address = conn.address.clone();
         shard.ask(Request::Open { conn: conn.id, address }).await;
-        let mut last_words = None;
+        let (mut last_words, mut has_ended) = (None, false);
         while !conn.over() {
+            self.open &= !shard.draining.get();
             // An AUTH before that command may not be answered yet.
             let is_suspect = conn.is_stranger.get() && self.unfinished > STRANGER_BYTES;
             if is_suspect && self.open && conn.answered() {
                 (self.open, last_words) = (false, Some(ProtocolError::UnauthenticatedBulkLength));
             }
-            if !self.open && conn.answered() {
+            // Once: a flush that leaves bytes wakes this task, which would then never yield.
+            if !self.open && conn.answered() && !conn.is_closing() {
                 if let Some(error) = last_words.take() {
                     conn.say(format!("-ERR {error}\r\n").into_bytes());
                 }
@@ -139,7 +143,7 @@ impl Reader {
             if conn.take_report() {
                 shard.ask(Request::Written { conn: conn.id }).await;
             }
-            let read = self.open && !is_suspect && conn.may_read() && !shard.draining.get();
+            let read = self.open && !is_suspect && conn.may_read();
             conn.reading.set(read);
             tokio::select! {
                 arrived = self.read(&shard), if read => match arrived {
@@ -148,11 +152,22 @@ impl Reader {
                 },
                 _ = conn.socket.writable(), if conn.unwritten() > 0 => conn.flush(),
                 () = conn.changed.notified() => {}
+                () = async { tokio::time::sleep(GLANCE).await }, if self.open && !read && !has_ended => {}
+            }
+            // Too much is queued behind a command that waits for its end to be read: nothing must be taken for it.
+            if self.open && !read && !has_ended && self.reading.has_ended().await {
+                has_ended = true;
+                shard.ask(Request::Ended { conn: conn.id }).await;
             }
         }
         conn.reading.set(false);
-        shard.clients.borrow_mut().remove(&conn.id);
         shard.ask(Request::Closed { conn: conn.id }).await;
+        if shard.draining.get() {
+            // To close a socket with unread commands resets it, and destroys replies that are on their way.
+            conn.socket.shut();
+            let _ = tokio::io::copy(&mut self.reading, &mut tokio::io::sink()).await; // Gone either way.
+        }
+        shard.clients.borrow_mut().remove(&conn.id);
     }
 
     /// Hands what arrived to the node in one piece; the protocol error in it, if any.

@@ -173,6 +173,10 @@ impl Conn {
         !self.dirty.replace(true)
     }
 
+    pub(crate) fn is_closing(&self) -> bool {
+        self.closing.get()
+    }
+
     /// Ends the connection without another word.
     pub(crate) fn cut(&self) {
         self.broken.set(true);

@@ -93,7 +93,7 @@ fn bind(whom: &'static str, address: SocketAddr) -> Result<TcpListener, StartErr
 enum Stage {
     #[default]
     Starting,
-    /// Every replica knows a leader.
+    /// See [`node::Node::is_ready`].
     Ready,
     /// Its thread has ended.
     Ended,
@@ -113,7 +113,6 @@ impl Progress {
         self.0.1.notify_all();
     }
 
-    /// Every replica of the node knows a leader.
     pub(crate) fn ready(&self) {
         self.set(Stage::Ready);
     }
@@ -135,7 +134,7 @@ impl NodeHandle {
         self.addresses
     }
 
-    /// Waits until every replica of the node knows a leader. False if `patience` ran out or the node ended.
+    /// Waits until the node [is ready](node::Node::is_ready). False if `patience` ran out or the node ended.
     pub fn wait_ready(&self, patience: Duration) -> bool {
         let until = Instant::now() + patience;
         let mut stage = self.progress.stage();
@@ -268,7 +267,8 @@ pub(crate) fn start_with<P: Served, J: Journal>(
     let body = move || {
         let _last = last;
         let rng = Prng::new(seed);
-        let opened = open(&options, disk, clock::within(options.clock_error), rng.fork(0))?;
+        let open = || open(&options, disk, clock::within(options.clock_error), rng.fork(0));
+        let opened = http::while_starting(listeners.http.as_ref(), open)?;
         run(&options, (listeners, tls), opened, &rng, told, stopped)
     };
     let thread = std::thread::Builder::new().name(name).spawn(body);

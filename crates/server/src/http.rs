@@ -24,6 +24,8 @@ use tokio::sync::{mpsc, oneshot};
 
 /// A loop that has not come round for so long is not alive.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// For so long whoever asks a node that starts waits for the real answer.
+const QUICK_START: Duration = Duration::from_millis(500);
 /// Questions that may wait; more than that and the asker is told that the node is busy.
 const QUESTIONS: usize = 64;
 
@@ -63,12 +65,47 @@ pub(crate) fn serve<P: Served>(
         .merge(keyspaces::routes(Door { ends, certified }))
         .into_make_service_with_connect_info::<SocketAddr>();
     // Only through a tap does axum know the addresses of another listener than tokio's.
-    let listener = axum::serve::ListenerExt::tap_io(crate::descriptors::Sparing(listener), |_| {});
+    let listener =
+        axum::serve::ListenerExt::tap_io(crate::descriptors::Sparing(listener), |stream| {
+            let _ = crate::client::tune(stream); // Unless it is gone already.
+        });
     tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).await {
             tracing::error!(%error, "the http server ended");
         }
     });
+}
+
+/// Answers probes while `work` reads the log: who hears nothing takes the node for dead, and starts it again for ever.
+pub(crate) fn while_starting<T>(
+    listener: Option<&std::net::TcpListener>,
+    work: impl FnOnce() -> T,
+) -> T {
+    let Some(listener) = listener else { return work() };
+    let (working, done) = oneshot::channel::<()>();
+    let serve = async {
+        tokio::time::sleep(QUICK_START).await;
+        let router = Router::new()
+            .route("/livez", get(async || "ok\n"))
+            .fallback(async || (StatusCode::SERVICE_UNAVAILABLE, "starting: opening the folder\n"));
+        axum::serve(TcpListener::from_std(listener.try_clone()?)?, router).await
+    };
+    let until_done = async {
+        tokio::select! {
+            served = serve => served,
+            _ = done => Ok(()),
+        }
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            if let Err(error) = runtime.and_then(|it| it.block_on(until_done)) {
+                tracing::warn!(%error, "no http until the node has started");
+            }
+        });
+        let _working = working;
+        work()
+    })
 }
 
 async fn page(questions: Questions, topic: Topic) -> Response {
@@ -130,7 +167,7 @@ fn top(status: &Status, certified: bool) -> String {
     format!("{}\n", serde_json::Value::Array(rows))
 }
 
-/// 200 only when every replica knows a leader; else a line for each that does not, saying what is missing.
+/// 200 only when every replica knows a leader and has caught up; else a line for each that lacks something.
 fn readiness(status: &Status, draining: bool) -> Answer {
     let mut text = String::new();
     if draining {
@@ -142,6 +179,9 @@ fn readiness(status: &Status, draining: bool) -> Answer {
             (Some(place), _) => writeln!(text, "keyspace {name}: log damaged at {place}"),
             (None, None) => {
                 writeln!(text, "keyspace {name}: no leader known in term {}", replica.term)
+            }
+            (None, Some(_)) if replica.behind => {
+                writeln!(text, "keyspace {name}: catching up, at entry {}", replica.applied)
             }
             (None, Some(_)) => Ok(()),
         };

@@ -184,7 +184,7 @@ fn replicas(registry: &mut Registry, replicas: &[ReplicaStatus]) {
         }
         registry.register(name, help, family);
     };
-    counter("atoll_raft_elections", "Elections started", &|r| r.elections);
+    counter("atoll_raft_elections", "Elections won", &|r| r.elections);
     counter("atoll_raft_snapshots", "Snapshots written or installed", &|r| r.snapshots);
 }
 

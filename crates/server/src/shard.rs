@@ -25,7 +25,7 @@ use storage::Answer;
 use tokio::sync::Notify;
 use wire::Batch;
 
-/// How long the node may take to say that its clients are gone.
+/// How long the node may take to say that its clients are gone, and they to hang up.
 const FAREWELL: Duration = Duration::from_millis(250);
 /// How long it waits for others to lead in its place: beyond that an election without it would have been quicker.
 const HANDOVER: Duration = Duration::from_millis(600);
@@ -268,8 +268,10 @@ impl<P: Served> Turns<P> {
         let shard = Rc::clone(&self.shard);
         shard.draining.set(true);
         shard.drained.notify_waiters();
-        let until = clock::mono() + patience;
+        shard.clients.borrow().values().for_each(|conn| conn.changed.notify_one());
+        let (until, mut is_told) = (clock::mono() + patience, false);
         loop {
+            is_told = is_told || shard.host.borrow_mut().request(Request::Drain).is_ok();
             self.round();
             let left = until.since(clock::mono());
             if shard.quiet() && !shard.host.borrow().ready() {

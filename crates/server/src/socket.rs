@@ -92,6 +92,18 @@ pub(crate) enum Reading {
     Tls(OwnedReadHalf, Rc<Session>),
 }
 
+impl Reading {
+    /// Whether the other side has closed its half, though bytes may be unread. Does not wait.
+    pub(crate) async fn has_ended(&self) -> bool {
+        let (Reading::Plain(socket) | Reading::Tls(socket, _)) = self;
+        tokio::select! {
+            biased;
+            ready = socket.ready(tokio::io::Interest::READABLE) => ready.is_ok_and(|it| it.is_read_closed()),
+            () = async {} => false,
+        }
+    }
+}
+
 impl AsyncRead for Reading {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -119,6 +131,18 @@ impl Writing {
             Writing::Plain(socket) => socket.try_write(bytes),
             Writing::Tls(session) => session.try_write(bytes),
         }
+    }
+
+    /// Says that nothing more comes, behind all that was written.
+    pub(crate) fn shut(&self) {
+        let socket = match self {
+            Writing::Plain(socket) => socket,
+            Writing::Tls(session) => {
+                session.say_goodbye();
+                &session.socket
+            }
+        };
+        let _ = socket2::SockRef::from(socket.as_ref()).shutdown(std::net::Shutdown::Write); // Unless it is gone.
     }
 
     /// Waits until it may take more.
@@ -200,13 +224,17 @@ impl Session {
             processed.map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e))?;
         }
     }
+
+    fn say_goodbye(&self) {
+        let mut connection = self.connection.borrow_mut();
+        connection.send_close_notify();
+        let _ = self.push(&mut connection); // Who does not take it any more does not miss it.
+    }
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        let mut connection = self.connection.borrow_mut();
-        connection.send_close_notify();
-        let _ = self.push(&mut connection); // Who does not take it any more does not miss it.
+        self.say_goodbye();
     }
 }
 

@@ -491,6 +491,8 @@ pub enum Mutant {
     TransferPaysForLog,
     /// node: writers do not give way to a learner that does not gain on them.
     OutrunLearner,
+    /// node: a write does not wait until its group will ignore one that was given up before.
+    OvertakeUnknown,
     /// leaderless, abd: a replica says what it holds of a key before that is durable.
     AnswerBeforeSync,
     /// explorer: states that differ only in what is in flight count as one.

@@ -87,7 +87,7 @@ impl Seen {
             let (number, token) = (longest[key].1, token.escape_ascii());
             return Err((format!("operation {number} read `{token}` from nowhere"), vec![number]));
         }
-        places.into_values().try_for_each(in_time)
+        places.into_values().try_for_each(|it| self.fenced(&it).and_then(|()| in_time(it)))
     }
 
     /// By key, the longest value read and the operation that did so.

@@ -136,6 +136,7 @@ impl Run<'_> {
         let (node, conn) = (link.node, link.conn);
         for Asked { args, meaning } in asked {
             let number = self.seen.invoked(it.number, &meaning, now);
+            self.seen.through.extend(number.map(|_| node));
             self.world.record(Some(node), || What::Request {
                 client: it.number,
                 number,

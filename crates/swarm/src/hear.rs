@@ -216,10 +216,14 @@ impl Run<'_> {
             probe.refused |= !matches!(result, Outcome::Ok(_));
             probe.agenda.pop_if(|_| !probe.refused);
         }
-        if let Some(number) = pending.number
-            && result != Outcome::Unknown
-        {
-            self.seen.history.returned(number, self.world.now().0, result);
+        match (pending.number, result) {
+            (Some(number), Outcome::Unknown) => {
+                self.seen.given_up.insert(number, self.world.now().0);
+            }
+            (Some(number), result) => {
+                self.seen.history.returned(number, self.world.now().0, result);
+            }
+            (None, _) => {}
         }
         Ok(())
     }

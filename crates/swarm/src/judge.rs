@@ -8,7 +8,7 @@ use check::Key;
 use check::{Budget, History, Outcome, linearizable};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use stdx::{Bytes, Duration};
+use stdx::{Bytes, Duration, NodeId};
 
 /// A verdict, and the operations it is about.
 #[derive(Debug)]
@@ -33,6 +33,10 @@ pub(crate) struct Seen {
     pub(crate) history: History<Vec<Part>, Vec<Answer>>,
     /// The number of a write in the history, and its expiry in milliseconds.
     pub(crate) expiries: Vec<(usize, u64)>,
+    /// The node that each operation was sent to.
+    pub(crate) through: Vec<NodeId>,
+    /// Those that were answered `UNKNOWN`, and when.
+    pub(crate) given_up: BTreeMap<usize, u64>,
 }
 
 impl Seen {

@@ -28,6 +28,7 @@
 //! | `watch`, `shadow` | the onlooker: election safety, equal replicas, durable on a majority before applied |
 //! | `model`, `judge` | the specification of Redis strings with expiry; the verdict on a history |
 //! | `appends` | the same verdict without a search, where a value names its own order |
+//! | `haste` | short deadlines; until when a write of unknown outcome may take effect |
 //! | `additions`, `sums` | the same for sums, in which every part that was seen has its place |
 //! | `shrink` | [`shrink()`]: the fewest faults, requests and nodes that still fail |
 //! | `detectors` | the failure detectors of `gossip`, side by side |
@@ -55,6 +56,7 @@ mod dying;
 mod elements;
 mod engines;
 pub mod explore;
+mod haste;
 mod hear;
 mod joins;
 mod judge;

@@ -131,6 +131,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         {
             Ok(Meaning::Cut)
         }
+        4 if args.is(0, "ATOLL") && args.is(2, "DEADLINE") => Ok(Meaning::Nothing),
         3 if args.is(0, "ATOLL") && args.is(1, "REBUILD") => Ok(Meaning::Nothing),
         3.. if args.is(0, "ATOLL") && (args.is(1, "BACKUP") || args.is(1, "RESTORE")) => {
             Ok(Meaning::Archive)

@@ -99,6 +99,9 @@ impl Run<'_> {
                     return Some(format!("node {id} has not rebuilt group {group}"));
                 }
             }
+            if !core.is_ready() {
+                return Some(format!("node {id} is not ready"));
+            }
             if self.vacating.contains(&id) {
                 return Some(format!("node {id} still needs a damaged part of its log"));
             }

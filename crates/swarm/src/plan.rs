@@ -61,6 +61,9 @@ impl Plan {
             faults.sort_by_key(|(at, _)| *at);
         }
         let mut requests = requests(&draw, &prng);
+        if options.hasty {
+            crate::haste::hasten(&mut requests, &mut prng.fork(13));
+        }
         if draw.moves {
             // Of fewer replicas none may be lost.
             let least = if draw.setup.profile == Profile::Rot { 3 } else { 1 };

@@ -171,6 +171,8 @@ pub struct Options {
     pub narrow: bool,
     /// Whether disks stall together, likewise.
     pub stalls: bool,
+    /// Whether clients set short deadlines, likewise.
+    pub hasty: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -197,6 +199,7 @@ impl Default for Options {
             backups: false,
             narrow: false,
             stalls: false,
+            hasty: false,
             pace: None,
             witness: true,
             story: 0,
@@ -226,6 +229,16 @@ impl Options {
     /// Or with disks that stall together.
     pub fn stalls(seed: u64) -> Options {
         Options { profile: None, stalls: true, ..Options::rot(seed) }
+    }
+
+    /// Or with clients that append, and give up soon.
+    pub fn hasty(seed: u64) -> Options {
+        Options {
+            profile: None,
+            hasty: true,
+            workload: Some(Workload::Append),
+            ..Options::rot(seed)
+        }
     }
 
     /// Or with backups; in every third world partitions change though members do not.

@@ -29,12 +29,14 @@ pub(super) enum Worlds {
     Narrow,
     /// Disks stall together.
     Stalls,
+    /// Clients give up soon.
+    Hasty,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 10] = [
+    const NAMED: [(Worlds, &str); 11] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -44,6 +46,7 @@ impl Worlds {
         (Worlds::Misreads, "--misreads"),
         (Worlds::Narrow, "--narrow"),
         (Worlds::Stalls, "--stalls"),
+        (Worlds::Hasty, "--hasty"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -61,6 +64,7 @@ impl Worlds {
             Worlds::Misreads => return Options::misreads(seed),
             Worlds::Narrow => return Options::narrow(seed),
             Worlds::Stalls => return Options::stalls(seed),
+            Worlds::Hasty => return Options::hasty(seed),
             Worlds::Backups => return Options::backups(seed),
             _ => {}
         }
@@ -110,6 +114,7 @@ impl Worlds {
             }
             Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
+            Worlds::Hasty => [&MEMBERS[..], &["answered unknown"]].concat(),
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }

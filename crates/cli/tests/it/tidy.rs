@@ -160,7 +160,11 @@ fn everywhere(text: &str) -> Vec<(usize, String)> {
 fn production(krate: &str, text: &str) -> Vec<(usize, String)> {
     let mut found = long_functions(text);
     let lines = text.lines().count();
-    if lines > MAX_FILE {
+    // One enum cannot be spread over files.
+    let mut items = text.lines().filter(|line| line.starts_with(char::is_alphabetic));
+    let is_a_list =
+        items.next().is_some_and(|it| it.starts_with("pub enum ")) && items.next().is_none();
+    if lines > MAX_FILE && !is_a_list {
         found.push((lines, format!("{lines} lines, at most {MAX_FILE}")));
     }
     if MACHINE.contains(&krate) {
@@ -281,6 +285,8 @@ fn tidy_sees_what_it_bans() {
     assert_eq!(seen("#[cfg(test)]\nmod tests {\n}"), 1);
     assert_eq!(seen("#[cfg(test)]\nmod tests;"), 0);
     assert_eq!(seen(&"let x = 1;\n".repeat(MAX_FILE + 1)), 1);
+    let list = format!("pub enum E {{\n{}}}\n", "    A,\n".repeat(MAX_FILE));
+    assert_eq!((seen(&list), seen(&format!("{list}impl E {{}}"))), (0, 1));
     let function =
         |lines: usize| format!("    pub(crate) fn long(\n    ) {{\n{}    }}", "x;\n".repeat(lines));
     assert_eq!(seen(&function(MAX_FUNCTION - 3)), 0);

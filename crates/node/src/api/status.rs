@@ -6,7 +6,7 @@ use stdx::{Duration, NodeId};
 /// What `/readyz`, `/metrics`, INFO and the CLI show of a node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Status {
-    /// True once every replica here knows a leader it hears.
+    /// See [`crate::Node::is_ready`].
     pub ready: bool,
     /// One per replica of this node.
     pub replicas: Vec<ReplicaStatus>,
@@ -70,7 +70,7 @@ pub struct ReplicaStatus {
     pub last: u64,
     /// Keys in the keyspace.
     pub keys: u64,
-    /// Elections this replica started since the process started.
+    /// Elections this replica has won since the process started.
     pub elections: u64,
     /// Snapshots written or installed since the process started.
     pub snapshots: u64,
@@ -80,6 +80,8 @@ pub struct ReplicaStatus {
     pub quarantined: bool,
     /// Whether its group takes no writes, because too many disks do not sync.
     pub stalled: bool,
+    /// Whether it has yet to catch up since its node started.
+    pub behind: bool,
     /// Why it is not served, if so.
     pub damaged: Option<String>,
 }

@@ -175,6 +175,7 @@ impl Node {
         if id == CATALOG_GROUP {
             self.catalog_changed(now, out);
         }
+        self.look_at_goal(now, id, out);
         self.snapshot_now(id, out);
     }
 }

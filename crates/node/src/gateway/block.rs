@@ -7,7 +7,6 @@
 
 use super::{Conn, Gateway, Op, Owner, What};
 use crate::api::{ConnId, Output};
-use crate::group::Asker;
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
@@ -29,6 +28,8 @@ pub(crate) struct Waits {
     over: BTreeMap<GroupId, BTreeSet<u64>>,
     /// Groups that may still serve one of them.
     at_once: BTreeSet<GroupId>,
+    /// The node is stopping.
+    are_ended: bool,
 }
 
 impl Waits {
@@ -154,6 +155,32 @@ impl Node {
         }
     }
 
+    /// The node is stopping: nobody waits here from now on.
+    pub(crate) fn drain(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.gateway.waits.are_ended = true;
+        for number in self.gateway.ops.keys().copied().collect::<Vec<_>>() {
+            self.send_away(now, number, out);
+        }
+    }
+
+    /// Ends a wait if the node is stopping. Through the log: an element may be on its way to the client.
+    pub(super) fn send_away(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
+        if self.gateway.waits.are_ended {
+            let reply =
+                Reply::err("UNBLOCKED this node is stopping: nothing was taken; ask another");
+            self.end_wait(now, number, reply, out);
+        }
+    }
+
+    /// Whether that request waits. It hears `reply`, unless it is served first.
+    fn end_wait(&mut self, now: Now, number: u64, reply: Reply, out: &mut Effects<Node>) -> bool {
+        let Some(op) = self.gateway.ops.get(&number).filter(|op| op.waits) else { return false };
+        let operation =
+            Operation::Unblock { asker: self.asker(number), outcome: Outcome::Done(vec![reply]) };
+        self.request(now, op.group, (Owner::Nobody, true, operation), out);
+        true
+    }
+
     /// CLIENT UNBLOCK id [TIMEOUT | ERROR]: 1 if that client waits.
     pub(crate) fn unblock(
         &mut self,
@@ -174,11 +201,6 @@ impl Node {
         };
         let busy = self.gateway.conns.get(&ConnId(id)).and_then(|conn| conn.busy.as_ref());
         let asked = busy.and_then(|busy| busy.parts.first()?.op);
-        let waits = asked.and_then(|number| Some((number, self.gateway.ops.get(&number)?)));
-        let Some((number, op)) = waits.filter(|(_, op)| op.waits) else { return Ok(Reply::Int(0)) };
-        let asker = Asker { node: self.identity.node, life: self.identity.life, number };
-        let operation = Operation::Unblock { asker, outcome: Outcome::Done(vec![reply]) };
-        self.request(now, op.group, (Owner::Nobody, true, operation), out);
-        Ok(Reply::Int(1))
+        Ok(Reply::Int(asked.is_some_and(|number| self.end_wait(now, number, reply, out)).into()))
     }
 }

@@ -10,6 +10,9 @@ use protocol::Effects;
 use stdx::{Mutant, Now};
 use wire::resp::{Args, Reply};
 
+const TAKES_LONG: &str =
+    "replicas answer, but the request takes longer than it may (ATOLL WITH DEADLINE)";
+
 /// Whether a command only shows what the catalog holds.
 fn shows(args: &Args) -> bool {
     let of = |name: &str| data::lookup(args.name()).is_some_and(|spec| spec.name == name);
@@ -69,10 +72,11 @@ impl Node {
         for nth in 0..busy.parts.len() {
             let Some(number) = busy.parts[nth].op.take() else { continue };
             let sent = self.forget(number).is_none_or(|op| op.sent);
-            let reason = match self.quorums.advances(number, now.mono - now.mono.since(busy.since) / 8) {
-true => "replicas answer, but the request takes longer than it may (ATOLL WITH DEADLINE)".into(),
-false => self.no_quorum(now, busy.parts[nth].group),
-};
+            let lately = now.mono - now.mono.since(busy.since) / 8;
+            let reason = match self.quorums.advances(number, lately) {
+                true => TAKES_LONG.into(),
+                false => self.no_quorum(now, busy.parts[nth].group),
+            };
             let reply = |(place, args)| match self
                 .quorums
                 .fate(number, place)
@@ -178,6 +182,9 @@ false => self.no_quorum(now, busy.parts[nth].group),
             }
             Some((None, (heard, of, needs))) => format!(
                 "no quorum: keyspace {name} has no leader yet ({heard} of {of} heard, needs {needs})"
+            ),
+            Some((Some(leader), _)) if self.freight.is_jammed(group) => format!(
+                "no quorum in time: long requests wait in line for node {leader}, which leads keyspace {name}"
             ),
             Some((Some(leader), _)) => format!(
                 "no quorum: keyspace {name} is led by node {leader}, which does not confirm what this node asks"

@@ -162,11 +162,12 @@ impl Node {
     }
 
     /// Whether no group would notice that a transaction was routed by an old catalog: none can for FLUSHALL, and
-    /// patterns are checked only where nothing is written.
+    /// patterns are checked only by fences, where nothing is written.
     fn may_miss_a_keyspace(&self, id: ConnId) -> bool {
         let queued = || self.gateway.conns[&id].multi.iter().flat_map(|multi| &multi.commands);
         let writes = queued().any(|(spec, _)| spec.is_write());
-        writes
+        let is_checked = !writes && self.is_fenced(&self.gateway.conns[&id].keyspace);
+        !is_checked
             && queued()
                 .any(|(spec, args)| spec.name == "flushall" || self.names_unknown(spec, args))
     }

@@ -1,7 +1,6 @@
 //! Requests to groups: sent to whoever leads, sent again under the same number, answered once, or given up.
 
 use super::{Gateway, Op, Owner};
-use crate::group::Asker;
 use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Operation, Outcome, Session};
 use crate::state::{Node, Timer};
@@ -71,8 +70,9 @@ impl Node {
         };
         let reads_here = |id| self.gateway.conns.get(&id).is_some_and(|conn| conn.read_here);
         let here = !write && author.is_some_and(reads_here);
-        let (sent, appended, tried, waits) = (false, None, None, false);
-        let op = Op { group, owner, write, here, epoch, operation, sent, appended, tried, waits };
+        let (sent, appended, tried, asked, waits) = (false, None, None, None, false);
+        let op =
+            Op { group, owner, write, here, epoch, operation, sent, appended, tried, asked, waits };
         self.gateway.ops.insert(number, op);
         if write {
             self.gateway.writes.open(number, &self.gateway.ops[&number]);
@@ -87,7 +87,8 @@ impl Node {
     pub(crate) fn forget(&mut self, number: u64) -> Option<Op> {
         let op = self.gateway.take(number)?;
         self.gateway.waits.given_up(number, &op);
-        if op.write && op.sent && !self.quorums.holds(op.group) {
+        let fences = !self.config.planted.is(Mutant::OvertakeUnknown);
+        if fences && op.write && op.sent && !self.quorums.holds(op.group) {
             self.gateway.writes.fence(op.group, number);
         }
         Some(op)
@@ -149,10 +150,8 @@ impl Node {
                 return self.resolve(now, number, outcome, out);
             }
             if !write {
-                let life = self.identity.life;
-                let asker = Asker { node: self.identity.node, life, number };
                 self.mark(now, number, None);
-                self.start_read(now, id, (asker, !leading), body, out);
+                self.start_read(now, id, (self.asker(number), !leading), body, out);
             } else if self.takes_writes(group) {
                 let op = self.gateway.ops.get_mut(&number).expect("just seen");
                 (op.appended, op.tried) = (Some(term), Some(now.mono)); // As good as appended, but not sent.
@@ -196,11 +195,23 @@ impl Node {
             return;
         }
         let guess = self.hints.get(&id).copied().filter(|node| members.contains(node));
+        // Not again one that has not answered, nor one that hands over all it leads: it may be about to stop.
+        let is_likely = |node: &NodeId| op.asked != Some(*node) && !self.leaders.is_slow(*node);
+        if members.iter().any(is_likely) {
+            members.retain(is_likely);
+        }
         let target = guess.unwrap_or_else(|| *self.rng.pick(&members));
         self.send_to(now, number, target, out);
     }
 
-    fn send_to(&mut self, now: Now, number: u64, node: NodeId, out: &mut Effects<Node>) {
+    /// See [`Node::send_to`].
+    pub(crate) fn send_at_once(
+        &mut self,
+        now: Now,
+        number: u64,
+        node: NodeId,
+        out: &mut Effects<Node>,
+    ) {
         let op = &self.gateway.ops[&number];
         let (group, body) = (op.group, self.body(number, op));
         let content = if op.write {
@@ -261,6 +272,10 @@ impl Node {
             .iter()
             .filter(|(_, op)| {
                 op.tried.is_none_or(|at| at + self.patience_with(now, op) <= now.mono)
+            })
+            .filter(|(number, op)| {
+                let lives = |node| self.alive.is_heard(now, node, self.told_within() * 2);
+                !(self.freight.carries(now, self.asker(**number)) && op.asked.is_some_and(lives))
             })
             .map(|(number, _)| *number)
             .collect();
@@ -331,6 +346,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         if let Outcome::NotLeader(leader) = outcome {
+            self.freight.forget(self.asker(number));
             self.redirect(now, number, leader, out);
             return;
         }
@@ -350,7 +366,7 @@ impl Node {
             {
                 self.ended(conn, out);
             }
-            return;
+            return self.send_away(now, number, out);
         };
         match op.owner {
             Owner::Conn(conn, part) => {

@@ -125,6 +125,7 @@ impl Node {
             }
             let conn = self.gateway.conns.get_mut(&id).expect("looked at it");
             let Some(args) = conn.queue.pop_front() else { break };
+            let queued = conn.queue.len();
             conn.limit = conn.requeued.take();
             if conn.muted == super::Muted::Next {
                 conn.muted = super::Muted::This;
@@ -135,6 +136,7 @@ impl Node {
             let taken = self.take(now, id, args, out);
             let Gateway { conns, stats, .. } = &mut self.gateway;
             let conn = conns.get_mut(&id).expect("still open");
+            conn.fresh &= conn.queue.len() > queued; // Only for a command that is taken anew.
             if let Err(error) = &taken {
                 conn.refused(error);
             }
@@ -148,6 +150,7 @@ impl Node {
             if let Some(args) = noted {
                 self.time_local(now, id, &args);
             }
+            self.leave(now, out); // It may have killed a client that waited, and the next may push.
         }
         let conn = self.gateway.conns.get_mut(&id).expect("still open");
         if conn.queue.is_empty() {
@@ -228,6 +231,10 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let conn = &self.gateway.conns[&id];
+        if !conn.fresh && self.names_unknown(spec, &args) && !self.is_fenced(&conn.keyspace) {
+            self.refresh(now, id, args, out);
+            return Ok(());
+        }
         match self.route_within_space(&conn.keyspace, spec, &args) {
             Route::Refused(_) if data::may_wait(spec, &args) && self.is_being_declared(&args) => {
                 self.wait_for_catalog(now, id, vec![args]);
@@ -270,6 +277,11 @@ impl Node {
                 Ok(())
             }
         }
+    }
+
+    /// Whether the groups of the selected keyspace hear of each that is declared.
+    pub(super) fn is_fenced(&self, selected: &str) -> bool {
+        selected == "default" || !self.catalog().is_pure(selected)
     }
 
     /// Where a command goes, unless the disks there have no room for it.

@@ -70,6 +70,8 @@ type Read = (GroupId, Bytes);
 /// Who hears of what.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tracked {
+    /// See [`Node::falls_behind`].
+    is_behind: bool,
     readers: BTreeMap<Read, BTreeSet<ConnId>>,
     /// Of these keys. Their readers share one copy.
     bytes: usize,
@@ -244,11 +246,12 @@ impl Node {
         let kept = kept.filter(|(.., key)| !by_prefix || tracked.broadcasts(id, key));
         tracking.asked = kept.map(|(group, _, key)| (group, Bytes::from(key))).collect();
         // Only what a replica here will hear of.
+        let is_behind = tracked.is_behind;
         let follows = |group: &GroupId| {
             let full = self.groups.get(group).filter(|group| !group.info.is_witness());
             // A learner does not miss its leader.
             let voter = full.filter(|group| group.raft.configuration().votes(group.info.replica));
-            voter.is_some_and(|group| group.leader_node().is_some())
+            !is_behind && voter.is_some_and(|group| group.leader_node().is_some())
         };
         for read in tracking.asked.iter().filter(|(group, _)| follows(group)) {
             tracking.keys.insert(tracked.note(read.clone(), id));
@@ -354,6 +357,13 @@ impl Node {
             let tracking = tracking.expect("who is gone hears of nothing");
             tracked.forget(id, core::mem::take(&mut tracking.keys));
             self.gateway.invalidate(id, &[]);
+        }
+    }
+
+    /// Whether a disk here hangs or is full. Its replicas go on hearing their leaders, but not of what is written.
+    pub(crate) fn falls_behind(&mut self, does: bool) {
+        if !core::mem::replace(&mut self.gateway.tracked.is_behind, does) && does {
+            self.lose_track(None);
         }
     }
 

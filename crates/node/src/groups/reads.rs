@@ -30,6 +30,9 @@ impl Node {
             let outcome = self.survey(now, id, (keyspace, slice.as_ref()));
             return self.answer_read(now, id, asker, outcome, out);
         }
+        if asker.node != self.identity.node && self.freight.carries(now, asker) {
+            return; // Asked again because its answer is long.
+        }
         let planted = self.config.planted;
         let mut served = self.groups.get_mut(&id);
         served.iter_mut().for_each(|group| group.drop_old_reads(now, self.config.request_timeout));

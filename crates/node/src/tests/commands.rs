@@ -140,3 +140,13 @@ fn a_transaction_does_not_hide_a_keyspace_that_was_missed() {
     let said = trio.run(2, 1, &["MULTI", "SET b:1 x", "KEYS b:*", "EXEC"]);
     assert!(said.ends_with("*2 +OK *1 $3 b:1"), "{said}");
 }
+
+#[test]
+fn nor_does_a_selected_keyspace_answer_for_one_that_its_node_has_missed() {
+    let mut trio = Trio::after(&["KEYSPACE CREATE other"]);
+    assert_eq!(trio.run(2, 1, &["SELECT other", "KEYS acct:*"]), "+OK *0");
+    trio.without_the_third(&["KEYSPACE CREATE acct", "SET acct:1 x"]);
+    trio.stop_the_catalog();
+    assert!(trio.run(2, 1, &["KEYS acct:*"]).starts_with("-CLUSTERDOWN"));
+    assert!(trio.run(2, 1, &["MULTI", "KEYS acct:*", "EXEC"]).starts_with("+OK +QUEUED -"));
+}

@@ -99,3 +99,24 @@ fn a_table_on_disk_with_few_expiries_goes_on_while_others_have_filled_the_node()
         assert_eq!(trio.run(0, 1, &[&format!("SET d:{n} v EX 20")]), "+OK");
     }
 }
+
+#[test]
+fn short_commands_that_make_long_values_do_not_all_slip_under_the_ceiling_at_once() {
+    for line in [
+        "SETRANGE @ 100000 x",
+        "SETBIT @ 800000 1",
+        "BITFIELD @ SET i64 #12500 1",
+        "BITOP NOT @ a",
+        "COPY a @",
+    ] {
+        let mut trio = Trio::with(1 << 20, |n| Config { misses: (0, 1), ..ceiling(950_000)(n) });
+        trio.turns(2_000);
+        trio.commands(0, 1, &["SETRANGE a 100000 x"]);
+        for conn in 100..200 {
+            trio.ask(0, Request::Open { conn: ConnId(conn), address: String::new() });
+            trio.commands(0, conn, &[&line.replace('@', &conn.to_string())]);
+        }
+        trio.turns(200);
+        assert_eq!(trio.replies.iter().filter(|it| it.2 == OOM).count(), 91, "{line}");
+    }
+}

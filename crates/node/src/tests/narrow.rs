@@ -286,7 +286,7 @@ impl Cluster {
     }
 
     /// How many milliseconds a write takes that succeeds.
-    fn time_of(&mut self, n: usize, line: &str) -> u64 {
+    pub(super) fn time_of(&mut self, n: usize, line: &str) -> u64 {
         let began = self.now();
         self.run(n, line);
         assert_eq!(String::from_utf8_lossy(&self.last), "+OK\r\n");
@@ -457,4 +457,75 @@ fn an_answer_waits_for_the_disk_as_well_as_for_room() {
         let said = String::from_utf8_lossy(&cluster.last);
         assert!(said.starts_with("-CLUSTERDOWN"), "{contract}: {said}");
     }
+}
+
+impl Cluster {
+    /// So many new clients of a node say the same at once.
+    fn crowd(&mut self, n: usize, clients: u64, line: &str) {
+        self.heard[n].clear();
+        let host = &mut self.nodes[n].as_mut().unwrap().0;
+        for conn in (100..100 + clients).map(ConnId) {
+            let commands = vec![line.split(' ').map(str::as_bytes).collect()];
+            host.request(Request::Open { conn, address: String::new() }).unwrap();
+            host.request(Request::Commands { conn, commands }).unwrap();
+        }
+    }
+}
+
+/// Each takes the link for a tenth of a second.
+#[test]
+fn long_answers_and_requests_travel_once_and_hold_up_nothing_else() {
+    let set = format!("SET k0:a {}", "v".repeat(20_000));
+    for (leader, n, line, answer) in [(1, 2, "GET k0:a", "$20000"), (3, 0, &set, "+OK")] {
+        let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+        cluster.run(0, &set);
+        cluster.run(0, &format!("KEYSPACE LEADER k0 TO {leader}"));
+        cluster.pass(1_000);
+        cluster.link();
+        cluster.crowd(n, 30, line);
+        cluster.pass(3_500);
+        assert_eq!(cluster.heard[n].matches(answer).count(), 30);
+        let Narrow { bulk, longest, .. } = *cluster.link();
+        assert!(
+            bulk < 31 * 20_000 && longest / RATE < 300,
+            "{answer}: {bulk} bytes, {longest} at once"
+        );
+    }
+}
+
+#[test]
+fn long_writes_that_a_link_has_no_time_for_are_known_not_to_be_done() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+    cluster.run(0, "KEYSPACE LEADER k0 TO 3");
+    cluster.link();
+    cluster.crowd(0, 100, &format!("RPUSH k0:a {}", "v".repeat(20_000)));
+    cluster.pass(12_000);
+    let [unknown, refused] =
+        ["-UNKNOWN", "-CLUSTERDOWN"].map(|it| cluster.heard[0].matches(it).count());
+    assert!(unknown <= 3 && (45..55).contains(&refused), "{}", cluster.heard[0]);
+    cluster.run(2, "LLEN k0:a");
+    assert_eq!(cluster.last, format!(":{}\r\n", 100 - refused).as_bytes());
+}
+
+#[test]
+fn a_leader_that_commits_slowly_is_not_sent_more_than_it_takes() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 128 << 10);
+    cluster.run(0, "KEYSPACE LEADER k0 TO 3");
+    cluster.delays = vec![450; 3];
+    cluster.link();
+    cluster.crowd(0, 5, &format!("SET k0:a {}", "v".repeat(20_000)));
+    cluster.pass(500);
+    assert_eq!(cluster.link().forwarded, 1);
+}
+
+#[test]
+fn a_long_write_that_is_lost_with_its_link_is_sent_again_at_once() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+    cluster.run(0, "KEYSPACE LEADER k0 TO 3");
+    cluster.link();
+    cluster.crowd(0, 1, &format!("SET k0:a {}", "v".repeat(60_000)));
+    cluster.pass(280);
+    *cluster.link() = Narrow::default();
+    cluster.pass(600);
+    assert_eq!(cluster.heard[0], "+OK\r\n");
 }

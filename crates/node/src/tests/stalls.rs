@@ -57,7 +57,7 @@ impl Cluster {
     }
 
     fn shows_stall(&self, n: usize) -> bool {
-        self.core(n).groups[&GROUP].status(self.time()).stalled
+        self.core(n).groups[&GROUP].status(self.time(), false).stalled
     }
 
     fn reads_at_once(&mut self, n: usize) -> bool {

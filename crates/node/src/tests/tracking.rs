@@ -310,3 +310,16 @@ fn a_client_has_only_so_many_prefixes() {
     assert_eq!(add(&many.join(" PREFIX ")), "+OK");
     assert_eq!(add("more"), refused);
 }
+
+#[test]
+fn a_node_whose_disk_hangs_leaves_nobody_with_old_values() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    trio.turns(20_000); // Leaders are spread by now.
+    let (leader, follower) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+    tracks(&mut trio, follower, "GET a");
+    trio.stuck = Some(follower);
+    trio.run(leader, 2, &["SET other 1"]);
+    trio.turns(5_000);
+    assert!(trio.given(follower, 1).contains("invalidate"));
+    assert!(trio.run(follower, 1, &["GET a"]).contains("invalidate"));
+}

@@ -412,3 +412,25 @@ fn writers_do_not_wait_a_round_for_each_client_that_leaves() {
     trio.turns(100);
     assert!((150..200).all(|conn| trio.given(n, conn) == "+OK"));
 }
+
+#[test]
+fn a_node_that_stops_ends_all_waits_and_loses_no_element() {
+    let mut trio = settled();
+    let (leader, n) = (trio.leader(crate::DEFAULT_GROUP), trio.follower(crate::DEFAULT_GROUP));
+    trio.send(n, 1, "BLPOP q 0");
+    trio.commands(n, 2, &["BLPOP q 0", "BLPOP q 0"]);
+    trio.turns(20);
+    trio.commands(leader, 1, &["RPUSH q first"]);
+    trio.ask(n, Request::Drain);
+    trio.turns(50);
+    assert!(trio.given(n, 1).ends_with("first"));
+    assert_eq!(trio.given(n, 2).matches("-UNBLOCKED this node is stopping").count(), 2);
+    assert_eq!(trio.run(leader, 1, &["RPUSH q second", "LLEN q"]), ":1 :1");
+}
+
+#[test]
+fn a_client_that_is_killed_takes_nothing_that_is_pushed_right_after() {
+    let mut trio = settled();
+    trio.send(0, 2, "BLPOP q 0");
+    assert_eq!(trio.run(0, 1, &["CLIENT KILL ID 2", "RPUSH q x", "LLEN q"]), ":1 :1 :1");
+}

@@ -116,7 +116,7 @@ impl Protocol for Core {
             Input::Request(Request::Open { .. }) => self.open += 1,
             Input::Request(Request::Closed { .. }) => self.open -= 1,
             Input::Request(Request::Written { .. } | Request::Ended { .. } | Request::Resign) => {}
-            Input::Request(Request::Vacate { .. } | Request::Space(_)) => {}
+            Input::Request(Request::Vacate { .. } | Request::Space(_) | Request::Drain) => {}
             Input::Request(Request::Commands { conn, commands }) => {
                 for args in &commands {
                     self.command(now, conn, args, out);

@@ -193,3 +193,43 @@ fn an_open_address_needs_a_password_and_a_taken_one_is_named() {
     let port = taken.client.port();
     assert!(error.contains(&format!("port {port} is taken")), "{error}");
 }
+
+#[test]
+fn a_drain_lets_each_client_go_once_it_has_its_answers() {
+    let (node, _dir) = alone();
+    let (mut holds, mut idle) = (connect(&node), connect(&node));
+    talk(&mut idle, b"PING\r\n", b"+PONG\r\n");
+    talk(&mut holds, b"BIG 30000000\r\n", b"x");
+    node.stop();
+    assert_eq!(rest(&mut idle), b"", "while the other has yet to read");
+    holds.write_all(b"PING\r\n").unwrap(); // Never read as a command, and no reason for a reset.
+    assert_eq!(rest(&mut holds).len(), 30_000_000 - 1);
+    node.join().unwrap();
+}
+
+#[test]
+fn a_node_lives_while_it_reads_its_log() {
+    let (dir, (go_on, waits)) = (tempfile::tempdir().unwrap(), std::sync::mpsc::channel::<()>());
+    let node = start_with::<Core, Log<crate::FileDisk>>(
+        options("test", 1, dir.path(), Vec::new()),
+        Listeners::bind(&any(), false).unwrap(),
+        move |_, _, _, _| Err(StartError::NotInvited(waits.recv().unwrap_err().to_string())),
+    );
+    let node = node.unwrap();
+    assert!(page(&node, "/livez").starts_with("HTTP/1.1 200"));
+    assert!(page(&node, "/readyz").starts_with("HTTP/1.1 503"));
+    drop(go_on);
+    assert!(node.join().is_err());
+}
+
+#[test]
+fn a_client_that_closed_its_half_amid_a_long_answer_holds_up_nobody() {
+    let (node, _dir) = alone();
+    let mut stream = connect(&node);
+    stream.write_all(b"BIG 8000000\r\n").unwrap();
+    stream.shutdown(Shutdown::Write).unwrap();
+    stream.read_exact(&mut [0]).unwrap();
+    talk(&mut connect(&node), b"PING\r\n", b"+PONG\r\n");
+    assert_eq!(rest(&mut stream).len(), 8_000_000 - 1);
+    stop(node);
+}

@@ -12,7 +12,7 @@ fn part(command: Command) -> Vec<Part> {
 }
 
 fn seen(history: &Operations) -> Seen {
-    Seen { history: history.clone(), expiries: Vec::new() }
+    Seen { history: history.clone(), ..Seen::default() }
 }
 
 /// What a key would answer.

@@ -8,6 +8,7 @@ mod contracts;
 mod cuts;
 mod evidence;
 mod explore;
+mod haste;
 mod mutants;
 mod narrow;
 mod promises;

@@ -192,3 +192,27 @@ fn little_is_read_of_a_client_until_it_has_authenticated() {
     let pipeline = [b"AUTH secret\r\n", &set[..]].concat();
     assert_eq!(answer_to(cluster.client_address(1), &pipeline), "+OK\r\n+OK\r\n");
 }
+
+#[test]
+fn no_history_is_recorded_over_keys_that_are_there() {
+    let cluster = Cluster::start("");
+    assert_eq!(cluster.client(1).text("SET last mine"), "OK");
+    let (address, file) =
+        (cluster.client_address(1).to_string(), tempfile::NamedTempFile::new().unwrap());
+    let mut load =
+        Process::start(&["bench", "--addr", &address, "--history", file.path().to_str().unwrap()]);
+    assert!(!load.ended().success() && load.err_to_the_end().contains("the key last exists"));
+    assert_eq!(cluster.client(1).text("GET last"), "mine");
+}
+
+#[test]
+fn a_client_that_waits_ahead_of_a_long_pipeline_is_seen_to_hang_up() {
+    let cluster = Cluster::start("");
+    assert_eq!(cluster.client(1).ask("LLEN q"), Reply::Int(0));
+    let mut waits = raw(cluster.client_address(1));
+    waits.write_all(&[&b"BLPOP q 0\r\n"[..], &b"PING\r\n".repeat(1_100)].concat()).unwrap();
+    waits.shutdown(Shutdown::Write).unwrap();
+    assert_eq!(waits.read(&mut [0]).ok(), Some(0));
+    assert_eq!(cluster.client(1).ask("RPUSH q x"), Reply::Int(1));
+    assert_eq!(cluster.client(1).ask("LLEN q"), Reply::Int(1));
+}

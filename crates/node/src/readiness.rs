@@ -1,0 +1,62 @@
+//! Whether a node that has started can stand in for another, so that the next may be stopped.
+//!
+//! To know a leader is not enough, and its heartbeats name no index beyond what the follower has. So each one asks
+//! as for a read (ReadIndex), and has caught up once it has applied that index. Once in a life: load and moves do not
+//! make readiness come and go.
+
+use crate::message::GroupId;
+use crate::state::Node;
+use protocol::{Effects, Input};
+use stdx::{Instant, Now};
+
+/// The context of that question; those of clients' reads begin at 1.
+pub(crate) const CONTEXT: u64 = 0;
+
+/// What a replica has to apply, and since when it knows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Goal {
+    index: u64,
+    since: Instant,
+}
+
+impl Node {
+    /// Whether every replica here knows a leader and has caught up since the start, or is known to be damaged.
+    pub fn is_ready(&self) -> bool {
+        self.census.with_leader() == self.census.len() && self.census.behind.is_empty()
+    }
+
+    /// A group has a leader.
+    pub(crate) fn ask_for_goal(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let Some(goal) = self.census.behind.get_mut(&id) else { return };
+        *goal = None;
+        let group = &self.groups[&id];
+        let is_needed =
+            group.raft.configuration().votes(group.info.replica) || !self.catalog().is_moving(id);
+        // A witness has no state to wait for; nodes without levels do not know the question.
+        if !is_needed || group.info.is_witness() || self.level == 0 {
+            self.census.behind.remove(&id);
+        } else if group.raft.is_leading() {
+            self.set_goal(now, id, group.raft.last_index(), out);
+        } else {
+            self.drive(now, id, Input::Request(raft::Request::ReadHere { context: CONTEXT }), out);
+        }
+    }
+
+    /// So much is committed.
+    pub(crate) fn set_goal(&mut self, now: Now, id: GroupId, index: u64, out: &mut Effects<Node>) {
+        self.census.behind.entry(id).and_modify(|it| *it = Some(Goal { index, since: now.mono }));
+        self.look_at_goal(now, id, out);
+    }
+
+    /// A state has moved on. If it has taken long, what was written meanwhile may take long too.
+    pub(crate) fn look_at_goal(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let Some(&Some(Goal { index, since })) = self.census.behind.get(&id) else { return };
+        if self.groups[&id].machine.applied() < index {
+            return;
+        }
+        if now.mono.since(since) > self.config.request_timeout / 2 {
+            return self.ask_for_goal(now, id, out);
+        }
+        self.census.behind.remove(&id);
+    }
+}

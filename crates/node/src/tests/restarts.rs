@@ -1,0 +1,74 @@
+//! One node after the other is stopped and started, and clients hardly notice.
+
+use super::leaders::{Cluster, planted};
+use super::*;
+use crate::DEFAULT_GROUP;
+
+impl Cluster {
+    /// As by SIGTERM.
+    fn stop(&mut self, n: usize) {
+        self.nodes[n].as_mut().unwrap().0.request(Request::Resign).unwrap();
+        self.pass(20);
+        self.crash(n);
+    }
+
+    fn start_until_ready(&mut self, n: usize) {
+        self.start(n);
+        assert!((0..60_000).any(|_| {
+            self.pass(1);
+            self.core(n).is_ready()
+        }));
+    }
+}
+
+#[test]
+fn a_node_is_ready_once_it_has_what_it_missed() {
+    for keyspace in ["before", "meanwhile"] {
+        let slow = |n| Config {
+            snapshot_bytes: 32 << 10,
+            transfer_rate: 100_000,
+            ..planted(Planted::NONE)(n)
+        };
+        let mut cluster = Cluster::new(3, slow);
+        cluster.pass(3_000);
+        cluster.run(0, "KEYSPACE CREATE before");
+        cluster.pass(1_000);
+        cluster.stop(2);
+        cluster.pass(3_000);
+        cluster.run(0, "KEYSPACE CREATE meanwhile");
+        (0..300).for_each(|it| cluster.run(0, &format!("SET {keyspace}:{it} {it:01000}")));
+        cluster.start_until_ready(2);
+        let replicas = cluster.core(2).status(cluster.time()).replicas;
+        assert_eq!(replicas.iter().map(|it| it.keys).sum::<u64>(), 300, "{keyspace}");
+    }
+}
+
+#[test]
+fn the_last_to_be_stopped_hands_over_to_those_who_have_just_started() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.run(0, "KEYSPACE LEADER default TO 1");
+    for n in [1, 2] {
+        cluster.stop(n);
+        cluster.start_until_ready(n);
+    }
+    cluster.stop(0);
+    assert!(cluster.leaders().contains_key(&DEFAULT_GROUP));
+}
+
+#[test]
+fn a_node_without_a_replica_does_not_wait_for_a_leader_that_was_stopped() {
+    let members: Vec<_> =
+        (1..=5).map(|n| Member { node: NodeId(n), address: address(n) }).collect();
+    let mut cluster =
+        Cluster::new(5, move |n| Config { members: members.clone(), ..planted(Planted::NONE)(n) });
+    for _ in 0..6 {
+        cluster.pass(4_000);
+        let abroad = (0..5).find(|n| cluster.core(*n).group(DEFAULT_GROUP).is_none()).unwrap();
+        cluster.run(abroad, "SET a 1");
+        let leader = cluster.leaders()[&DEFAULT_GROUP];
+        cluster.stop(leader);
+        assert!(cluster.time_of(abroad, "SET a 2") < 50);
+        cluster.start_until_ready(leader);
+    }
+}
