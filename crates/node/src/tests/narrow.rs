@@ -529,3 +529,15 @@ fn a_long_write_that_is_lost_with_its_link_is_sent_again_at_once() {
     cluster.pass(600);
     assert_eq!(cluster.heard[0], "+OK\r\n");
 }
+
+#[test]
+fn behind_more_long_writes_than_a_link_has_time_for_the_newest_goes_first() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+    cluster.run(0, "KEYSPACE LEADER k0 TO 3");
+    cluster.link();
+    cluster.crowd(0, 100, &format!("RPUSH k0:a {}", "v".repeat(20_000)));
+    cluster.pass(3_000);
+    cluster.ask(0, &format!("SET k0:b {}", "v".repeat(20_000)));
+    cluster.pass(500);
+    assert!(cluster.heard[0].contains("+OK"));
+}
