@@ -11,7 +11,7 @@ pub(crate) mod read;
 mod tests;
 
 use crate::client::{Client, Fields};
-use crate::whole::{make_folder, named, sync_folder, write_folder};
+use crate::whole::{fill_folder, make_folder, named, sync_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
 use common::Common;
@@ -297,11 +297,7 @@ fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failu
     if dir.join(manifest::NAME).is_file() {
         return increment::add(source, keyspace, dir, 0);
     }
-    let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
-    if dir.exists() && std::fs::read_dir(dir).map_err(failed)?.next().is_some() {
-        return Err(format!("{}: holds something that is no backup", dir.display()));
-    }
-    let file = write_folder(dir, |partial| {
+    let file = fill_folder(dir, manifest::NAME, |partial| {
         let said = begin(source.client, keyspace)?;
         let file = full(source.client, &said, partial)?;
         let mut manifest =

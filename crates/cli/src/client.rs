@@ -119,6 +119,7 @@ impl Client {
         let stream = TcpStream::connect(address).map_err(failed)?;
         stream.set_nodelay(true).map_err(failed)?;
         stream.set_read_timeout(Some(patience)).map_err(failed)?;
+        stream.set_write_timeout(Some(patience)).map_err(failed)?;
         let stream = under_tls(stream, address).map_err(failed)?;
         let replies = ReplyParser::new();
         let (address, known) = (address.to_owned(), password.map(str::to_owned));

@@ -83,10 +83,19 @@ pub(crate) fn advice(nodes: usize) -> Option<String> {
 /// SIGINT and SIGTERM.
 pub(crate) struct Signals(Signal, Signal);
 
+fn on(kind: SignalKind) -> Result<Signal, Failure> {
+    signal(kind).map_err(|e| format!("cannot listen for signals: {e}"))
+}
+
 impl Signals {
     pub(crate) fn listen() -> Result<Signals, Failure> {
-        let on = |kind| signal(kind).map_err(|e| format!("cannot listen for signals: {e}"));
         Ok(Signals(on(SignalKind::interrupt())?, on(SignalKind::terminate())?))
+    }
+
+    /// The same, and SIGHUP does nothing from now on, as in Redis: hooks send it to all nodes after a rotation.
+    pub(crate) fn of_a_server() -> Result<Signals, Failure> {
+        drop(on(SignalKind::hangup())?); // The handler stays.
+        Signals::listen()
     }
 
     /// The name of the next one.
@@ -108,7 +117,7 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
 
 /// Drains all nodes at once and waits for them; the first failure among them, if any.
 pub(crate) fn stop(handles: Vec<NodeHandle>) -> Result<(), Failure> {
-    handles.iter().for_each(NodeHandle::stop);
+    NodeHandle::stop_together(&handles);
     let ends: Vec<_> = handles.into_iter().map(NodeHandle::join).collect();
     let failures: Vec<String> =
         ends.into_iter().filter_map(|e| Some(e.err()?.to_string())).collect();

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::config::Config;
 use node::{Address, Invitation, Letter, Newcomer};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use stdx::NodeId;
 use wire::resp::Reply;
@@ -10,6 +11,7 @@ use wire::resp::Reply;
 /// The cluster may be starting as well, or without a quorum for a moment.
 const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(500);
+const GLANCE: Duration = Duration::from_millis(5);
 
 /// What is needed to ask; the number of the disk is known once the folder is open.
 pub(crate) struct Seed {
@@ -34,8 +36,20 @@ impl Seed {
         })
     }
 
+    /// The answer, unless the process is `stopped` before: a silent seed holds a thread for minutes.
+    pub(crate) fn invite(self, disk: u64, stopped: &AtomicBool) -> Result<Invitation, String> {
+        let asking = std::thread::spawn(move || self.ask(disk));
+        while !asking.is_finished() {
+            if stopped.load(Ordering::Relaxed) {
+                return Err("it was stopped before it had an answer".into());
+            }
+            std::thread::sleep(GLANCE);
+        }
+        asking.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
     /// Asks until it is answered. To ask again is safe: the same disk gets the same number.
-    pub(crate) fn invite(self, disk: u64) -> Result<Invitation, String> {
+    fn ask(self, disk: u64) -> Result<Invitation, String> {
         let Seed { address, password, cluster, reached, zone, replaces } = self;
         let newcomer =
             Newcomer { cluster, disk, address: reached, zone, level: node::LEVEL, replaces };

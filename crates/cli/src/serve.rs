@@ -6,6 +6,10 @@ use crate::logging::{self, Format, Level};
 use crate::seed::Seed;
 use crate::{Failure, client, memory, nodes};
 use server::{Addresses, Founds, Listeners, NodeOptions, Secured, TlsFiles};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The process was told to end.
+static STOPPED: AtomicBool = AtomicBool::new(false);
 
 /// Segments of the log that are kept ready: with the one in use, what is written between two snapshots, and a
 /// snapshot of half as much. No more than by default: a first start waits for them.
@@ -36,7 +40,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let certified = config.tls.as_ref().is_some_and(|tls| tls.certified);
     let listeners = Listeners::bind(&addresses, config.requirepass.is_some() || certified)
         .map_err(|e| e.to_string())?;
-    if let Some(tls) = config.tls.as_ref().filter(|tls| tls.clients == Secured::Required) {
+    if let Some(tls) = config.tls.as_ref().filter(|tls| tls.clients != Secured::Off) {
         let TlsFiles { certificate, key, authority, .. } = &tls.files;
         client::speak_tls(authority, Some((certificate, key)))?; // With the seed, which has the same authority.
     }
@@ -47,8 +51,12 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
         return Err("--replace is for a node that joins: its configuration has a `seed`".into());
     }
     let options = NodeOptions { founds, ..options(config) };
+    let runtime = nodes::runtime()?;
+    let mut signals = runtime.block_on(async { nodes::Signals::of_a_server() })?;
     let handle = match seed {
-        Some(seed) => server::join(options, listeners, Box::new(|disk| seed.invite(disk))),
+        Some(seed) => {
+            server::join(options, listeners, Box::new(|disk| seed.invite(disk, &STOPPED)))
+        }
         None => server::start(options, listeners),
     };
     let handle = handle.map_err(|e| e.to_string())?;
@@ -56,14 +64,13 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let Addresses { client, peer, http, etcd } = handle.addresses();
     let [http, etcd] = [http, etcd].map(|address| address.map(tracing::field::display));
     tracing::info!(version = nodes::VERSION, %client, %peer, http, etcd, "started");
-    nodes::runtime()?.block_on(async {
-        let mut signals = nodes::Signals::listen()?;
+    runtime.block_on(async {
         tokio::select! {
             signal = signals.next() => tracing::info!(signal, "draining"),
             () = handle.ended() => {}
         }
-        Ok::<_, Failure>(())
-    })?;
+    });
+    STOPPED.store(true, Ordering::Relaxed);
     nodes::stop(vec![handle])?;
     tracing::info!("stopped");
     Ok(())

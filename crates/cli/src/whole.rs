@@ -1,11 +1,12 @@
 //! Files for people and programs that are there whole or not at all.
 
 use crate::Failure;
+use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 
 /// Begins the name of a folder that is not whole yet.
-pub(crate) const PARTIAL: &str = ".atoll-backup-";
+const PARTIAL: &str = ".atoll-backup-";
 
 /// Writes `bytes` to `path`, whose folder is made if need be. What is there already is replaced at once and as a
 /// whole; the file may be read by whom the umask says, as any file that a program writes. What is no file
@@ -38,6 +39,39 @@ pub(crate) fn write_folder<T>(
     let _ = partial.keep(); // It has another name now.
     sync_folder(parent)?;
     Ok(filled)
+}
+
+/// The same where an empty folder may be there. That is not replaced: it may be private, a link or a mount point.
+/// `last` says that it is whole.
+pub(crate) fn fill_folder<T>(
+    dir: &Path,
+    last: &str,
+    fill: impl FnOnce(&Path) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    if !dir.exists() {
+        return write_folder(dir, fill);
+    }
+    let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
+    if !names_in(dir).map_err(failed)?.is_empty() {
+        return Err(format!("{}: holds something that is no backup", dir.display()));
+    }
+    let partial = tempfile::Builder::new().prefix(PARTIAL).tempdir_in(dir).map_err(failed)?;
+    let filled = fill(partial.path())?;
+    let mut names = names_in(partial.path()).map_err(failed)?;
+    names.sort_by_key(|name| name == last);
+    for name in names {
+        std::fs::rename(partial.path().join(&name), dir.join(&name)).map_err(failed)?;
+        sync_folder(dir)?;
+    }
+    Ok(filled)
+}
+
+/// What a folder holds, but for what a run that was cut off has left, and what the file system keeps for itself.
+pub(crate) fn names_in(dir: &Path) -> std::io::Result<Vec<OsString>> {
+    let names = std::fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name()));
+    let mut names = names.collect::<std::io::Result<Vec<_>>>()?;
+    names.retain(|name| !name.to_string_lossy().starts_with(PARTIAL) && name != "lost+found");
+    Ok(names)
 }
 
 /// The same for a secret: nobody but the owner may read it.

@@ -44,9 +44,16 @@ pub(crate) fn room(key: &[u8], left: usize) -> usize {
 }
 
 impl View {
+    /// Whether entries wait for a later chunk. A table gives all keys of one hash at once, and a client can make so
+    /// many that they fit no frame.
+    fn defers(&self, max_bytes: usize, out: &[u8]) -> bool {
+        const OVER: usize = 1 << 20;
+        !self.leaving.is_empty() || out.len() > max_bytes.saturating_add(OVER)
+    }
+
     /// Writes an entry, or as much of it as fits.
     fn write(&mut self, key: &[u8], entry: &Entry, max_bytes: usize, out: &mut Vec<u8>) {
-        if entry.is_longer(max_bytes) || !self.leaving.is_empty() {
+        if entry.is_longer(max_bytes) || self.defers(max_bytes, out) {
             let (key, entry) = (Bytes::from(key), entry.clone());
             self.leaving.push_back(Leaving { key, entry, next: 0, whole: true });
         } else {
@@ -102,7 +109,7 @@ impl Db {
                     Lookup::Missing(ticket) => return Lookup::Missing(ticket),
                     Lookup::Ready(entries) => {
                         for (key, entry) in entries.unwrap_or_default() {
-                            if entry.len() > max_bytes || !view.leaving.is_empty() {
+                            if entry.len() > max_bytes || view.defers(max_bytes, &out) {
                                 let entry = decode_all(&entry).expect("as the table wrote it");
                                 view.write(&key, &entry, max_bytes, &mut out);
                             } else {

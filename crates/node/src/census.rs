@@ -145,11 +145,6 @@ impl Census {
         self.led.get(&node).into_iter().flatten().copied()
     }
 
-    /// How many groups have a leader.
-    pub(crate) fn with_leader(&self) -> usize {
-        self.led.values().map(BTreeSet::len).sum()
-    }
-
     /// Bytes of state of all groups, and who needs the oldest record; with how much had been logged before it.
     pub(crate) fn oldest(&self) -> Option<(u64, u64, GroupId)> {
         self.pins.first().map(|(logged, id)| (self.state, *logged, *id))

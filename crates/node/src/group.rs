@@ -77,6 +77,8 @@ pub struct Group {
     pub(crate) told_full: bool,
     /// When it heard of its leader, or became it.
     pub(crate) led_since: Instant,
+    /// Since when it has had none, through however many terms.
+    pub(crate) orphaned: Option<Instant>,
     /// From when on it may ask the replica to lead that a move leaves the group to.
     pub(crate) asks_heir: Instant,
     /// It takes no snapshot until it has written its own (`Node::sheds_transfers`).
@@ -235,6 +237,7 @@ impl Group {
             chosen: false,
             told_full: false,
             led_since: Instant::default(),
+            orphaned: None,
             asks_heir: Instant::default(),
             is_shedding: false,
             expiring: None,

@@ -151,6 +151,7 @@ impl Node {
     ) {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         (group.tick, group.chosen, group.led_since) = (None, false, now.mono);
+        group.orphaned = leader.is_none().then(|| group.orphaned.unwrap_or(now.mono));
         group.rounds = Rounds::new(&group.raft);
         group.forwarded.clear();
         if leading {

@@ -95,6 +95,7 @@ impl Vouching {
     }
 
     /// The first step of a life: until now the node was reading its log, for however long, and nobody could hear it.
+    /// Or its first word with peers that it did not know.
     pub(crate) fn begin(&mut self, now: Now, config: &Config) {
         self.probation = probation(now, config);
     }
@@ -148,6 +149,7 @@ impl Node {
                 }
                 return self.refuse(from, "it was struck out of this cluster".into(), out);
             }
+            self.hear_stranger(now, &packet.content, out);
             return false;
         };
         let another = registered.disk.is_some_and(|registered| registered != disk);

@@ -265,6 +265,7 @@ impl Node {
         let standing = Standing { leads, delay, slow, zone, sending, full, free, clock };
         let own = Content::Holds { version: self.cluster.nodes.version(), held: self.held() };
         for node in self.next_told() {
+            self.call_back(now, node, out);
             if self.alive.understands(node) {
                 self.alive.told(now, node);
                 // Early: a hint that promises nothing.

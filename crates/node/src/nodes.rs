@@ -51,6 +51,31 @@ impl Node {
         out.send_early(to, self.packet(content)); // Early: it was committed.
     }
 
+    /// Tells a silent node unasked: all whom it knows may have left, so that it has nobody to ask. The catalog's voters
+    /// do, since they may need it to elect a leader.
+    pub(crate) fn call_back(&self, now: Now, node: NodeId, out: &mut Effects<Node>) {
+        let votes = self.groups[&CATALOG_GROUP].raft.configuration().votes(self.identity.node);
+        if votes
+            && self.level >= crate::level::INTRODUCE
+            && !self.alive.is_heard(now, node, self.lately())
+        {
+            self.introduce(node, 0, out);
+        }
+    }
+
+    /// A register is believed of a stranger if it has this node's disk: no other cluster's does.
+    pub(crate) fn hear_stranger(&mut self, now: Now, content: &Content, out: &mut Effects<Node>) {
+        let is_own = |it: &Registered| it.disk == Some(self.identity.disk);
+        if let Content::Nodes(register) = content
+            && register.get(self.identity.node).is_some_and(is_own)
+            && register.version() > self.cluster.nodes.version()
+        {
+            // Only now can it speak to those who would know if it has forgotten something.
+            self.vouching.begin(now, &self.config);
+            self.meet_nodes(now, register.clone(), out);
+        }
+    }
+
     /// If a register is newer than what this node knew, it holds from now on.
     pub(crate) fn meet_nodes(&mut self, now: Now, register: Nodes, out: &mut Effects<Node>) {
         if register.version() > self.cluster.nodes.version() {
@@ -103,12 +128,18 @@ impl Node {
         known.is_some_and(|it| !it.is_empty() && *it != self.config.reached().peer)
     }
 
-    /// Whether that may be so: it would not know of a wrong address that it has told them in its last life.
+    /// Whether that may be so: it would not know of a wrong address that it has told them in its last life, or when it
+    /// asked to join. And newcomers have none of a founder that was away when the first of them came.
     pub(crate) fn may_have_moved(&self) -> bool {
-        let known = self.cluster.nodes.get(self.identity.node);
-        let has_told =
-            known.is_some_and(|it| it.disk.is_some() && it.standing != Standing::Invited);
-        self.has_moved() || has_told && self.groups[&CATALOG_GROUP].led_last.is_none()
+        let (register, catalog) = (&self.cluster.nodes, &self.groups[&CATALOG_GROUP]);
+        let is_in_doubt = match register.get(self.identity.node) {
+            Some(it) if it.disk.is_none() => {
+                register.version() > 0 && catalog.leader_node().is_none()
+            }
+            Some(it) if it.standing != Standing::Invited => catalog.led_last.is_none(),
+            _ => self.identity.life > 1 && catalog.led_last.is_none(),
+        };
+        self.has_moved() || is_in_doubt
     }
 
     /// Tells the catalog about this node, if it knows something else or nothing. Not before nodes come or go: those

@@ -223,6 +223,33 @@ impl Node {
         }
     }
 
+    /// A voter asks for a pre-vote. A quiet follower would grant it, though its leader's node is heard: one bad link
+    /// would depose the leaders of all idle groups (section 4.2.3). So it wakes that leader instead, by a read. If that
+    /// is in vain it is awake, and answers the next time.
+    pub(crate) fn asks_leader_first(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        asker: NodeId,
+        out: &mut Effects<Node>,
+    ) -> bool {
+        let group = &self.groups[&id];
+        let is_heard = |node| self.alive.is_heard(now, node, self.config.election.0 / 2);
+        let is_rival =
+            group.raft.configuration().votes(asker) && group.raft.leader() != Some(asker);
+        let rests = group.raft.is_quiet() && !group.raft.is_leading();
+        if !(rests && is_rival && group.leader_node().is_some_and(is_heard)) {
+            return false;
+        }
+        self.drive(
+            now,
+            id,
+            Input::Request(Request::ReadHere { context: crate::readiness::CONTEXT }),
+            out,
+        );
+        !self.groups[&id].raft.is_quiet() // A witness asks nothing.
+    }
+
     /// Groups that are led here may have rested without the peer.
     pub(crate) fn greet(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
         self.tell(now, (self.identity.node, node), |peer| Request::PeerUp { peer }, out);

@@ -4,13 +4,17 @@
 //! as for a read (ReadIndex), and has caught up once it has applied that index. Once in a life: load and moves do not
 //! make readiness come and go.
 
+use crate::group::Group;
 use crate::message::GroupId;
 use crate::state::Node;
 use protocol::{Effects, Input};
 use stdx::{Instant, Now};
 
-/// The context of that question; those of clients' reads begin at 1.
+/// The context of a node's own questions; those of clients' reads begin at 1.
 pub(crate) const CONTEXT: u64 = 0;
+/// So many of the longest election timeouts a group may lack its leader. All its nodes lack it at once, and a load
+/// balancer would drop them all.
+const ELECTIONS: u32 = 2;
 
 /// What a replica has to apply, and since when it knows.
 #[derive(Clone, Copy, Debug)]
@@ -20,9 +24,21 @@ pub(crate) struct Goal {
 }
 
 impl Node {
-    /// Whether every replica here knows a leader and has caught up since the start, or is known to be damaged.
-    pub fn is_ready(&self) -> bool {
-        self.census.with_leader() == self.census.len() && self.census.behind.is_empty()
+    /// Whether every replica here that is needed has caught up since the start, and has not lost its leader for longer
+    /// than an election takes.
+    pub fn is_ready(&self, now: Now) -> bool {
+        let is_orphan = |group: &Group| {
+            group.orphaned.is_some_and(|at| now.mono.since(at) > ELECTIONS * self.config.election.1)
+        };
+        let mut orphans = self.groups.iter().filter(|(_, group)| is_orphan(group));
+        !self.census.behind.keys().any(|id| self.is_needed(*id))
+            && !orphans.any(|(id, _)| self.is_needed(*id))
+    }
+
+    /// All are but one that a move is filling, or has relieved.
+    fn is_needed(&self, id: GroupId) -> bool {
+        let group = &self.groups[&id];
+        group.raft.configuration().votes(group.info.replica) || !self.catalog().is_moving(id)
     }
 
     /// A group has a leader.
@@ -30,10 +46,8 @@ impl Node {
         let Some(goal) = self.census.behind.get_mut(&id) else { return };
         *goal = None;
         let group = &self.groups[&id];
-        let is_needed =
-            group.raft.configuration().votes(group.info.replica) || !self.catalog().is_moving(id);
         // A witness has no state to wait for; nodes without levels do not know the question.
-        if !is_needed || group.info.is_witness() || self.level == 0 {
+        if !self.is_needed(id) || group.info.is_witness() || self.level == 0 {
             self.census.behind.remove(&id);
         } else if group.raft.is_leading() {
             self.set_goal(now, id, group.raft.last_index(), out);

@@ -218,7 +218,8 @@ impl Node {
         let idle = sizes.split_rate == 0 || (before.rate + it.rate) * 2 < sizes.split_rate;
         let placement::Scheme::Range { bounds } = &keyspace.scheme else { return None };
         let at = String::from_utf8(bounds.get(nth - 1)?.clone()).ok()?;
-        (idle && before.bytes + it.bytes < sizes.merge_bytes)
+        let bytes = before.bytes + it.bytes;
+        (idle && bytes < sizes.merge_bytes && !sizes.is_too_large(bytes))
             .then(|| (keyspace.name.clone(), Cut::Merge { at }))
     }
 }

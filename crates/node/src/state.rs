@@ -181,7 +181,7 @@ impl Node {
             self.groups().map(|(id, it)| it.status(now, self.census.behind.contains_key(&id)));
         let replicas: Vec<ReplicaStatus> = served.chain(self.lost()).collect();
         Status {
-            ready: self.is_ready(),
+            ready: self.is_ready(now),
             replicas,
             peers: self.peers_heard(now).collect(),
             clients: self.gateway.conns.len(),

@@ -135,6 +135,11 @@ impl Node {
         {
             return;
         }
+        if matches!(message, raft::Message::PreVote { .. })
+            && self.asks_leader_first(now, group, sender, out)
+        {
+            return;
+        }
         if !self.unsealed(from, group, &message, out) {
             self.drive(now, group, Input::Message { from: sender, message }, out);
         }

@@ -88,6 +88,8 @@ struct Trio {
     raw: Vec<u8>,
     /// A node that nothing comes from or gets to.
     cut: Option<NodeId>,
+    /// Whether a node is reached only by those who have its true address.
+    by_address: bool,
     /// What is lost on its way between any two.
     loses: fn(&crate::Content) -> bool,
     now: u64,
@@ -170,6 +172,7 @@ impl Trio {
             replies: Vec::new(),
             raw: Vec::new(),
             cut: None,
+            by_address: false,
             loses: |_| false,
             now: 1,
             stuck: None,
@@ -199,7 +202,7 @@ impl Trio {
         for (from, to, packet) in core::mem::take(&mut self.mail) {
             let bytes = wire::encode(&packet);
             let packet: Packet = wire::decode_all(&bytes).unwrap();
-            let is_cut = [Some(from), Some(to)].contains(&self.cut);
+            let is_cut = [Some(from), Some(to)].contains(&self.cut) || self.is_misdialed(from, to);
             if from != to && (is_cut || (self.loses)(&packet.content)) {
                 continue;
             }
@@ -246,6 +249,11 @@ impl Trio {
                 }
             }
         }
+    }
+
+    fn is_misdialed(&self, from: NodeId, to: NodeId) -> bool {
+        let dialed = || self.nodes[from.0 as usize - 1].0.core().neighbours().nodes.remove(&to);
+        self.by_address && dialed() != Some(address(to.0).peer)
     }
 
     /// Sends command lines to one node and returns the replies once all are answered.

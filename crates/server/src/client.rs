@@ -6,6 +6,7 @@ use crate::socket::{Reading, Stream};
 use node::Request;
 use std::future::poll_fn;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
@@ -21,6 +22,8 @@ pub(crate) const READ_BYTES: usize = 64 << 10;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// So often it is looked whether a client that is not read has hung up.
 const GLANCE: Duration = Duration::from_millis(100);
+/// An idle connection is probed after so long, as by Redis: some load balancers forget one after 350 s.
+const KEEPALIVE: Duration = Duration::from_secs(300);
 /// A client that began a TLS handshake must end it in this time.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -31,17 +34,21 @@ pub(crate) async fn accept<P: Served>(
     greet: fn(TcpStream, String, &Rc<Shard<P>>),
 ) {
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+        tokio::select! {
+            (stream, address) = next(&listener) => greet(stream, address.to_string(), &shard),
             () = shard.drained.notified() => return,
-        };
-        match accepted {
-            Ok((stream, address)) => greet(stream, address.to_string(), &shard),
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a client");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
         }
+    }
+}
+
+/// Who connects next.
+pub(crate) async fn next(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok(accepted) => return accepted,
+            Err(error) => tracing::warn!(%error, "cannot accept a connection"),
+        }
+        tokio::time::sleep(ACCEPT_PAUSE).await;
     }
 }
 
@@ -49,7 +56,8 @@ pub(crate) fn tune(stream: &TcpStream) -> io::Result<()> {
     // Replies leave in one write per turn: waiting for more to send would only add to them.
     stream.set_nodelay(true)?;
     // A client that is gone without a word must not hold its place for ever.
-    socket2::SockRef::from(stream).set_keepalive(true)
+    let probes = socket2::TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE / 3);
+    socket2::SockRef::from(stream).set_tcp_keepalive(&probes.with_retries(3))
 }
 
 /// Serves a Redis client that has connected, if there is room.

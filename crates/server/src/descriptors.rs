@@ -1,9 +1,8 @@
 //! File descriptors. Connections must not take them all: a log that cannot open its next file stops the node.
 
 use rustix::process::{Resource, getrlimit, setrlimit};
-use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 /// This part of them is kept for files and for links between nodes.
 const KEPT_PART: u64 = 4;
@@ -21,25 +20,4 @@ pub(crate) fn raise_limit() {
 pub(crate) fn can_spare(stream: &TcpStream) -> bool {
     let number = u64::from(stream.as_raw_fd().cast_unsigned());
     getrlimit(Resource::Nofile).current.is_none_or(|all| number < all - all / KEPT_PART)
-}
-
-/// A listener that closes the connections for which no descriptor can be spared.
-pub(crate) struct Sparing(pub(crate) TcpListener);
-
-impl axum::serve::Listener for Sparing {
-    type Io = TcpStream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (TcpStream, SocketAddr) {
-        loop {
-            let (stream, address) = axum::serve::Listener::accept(&mut self.0).await;
-            if can_spare(&stream) {
-                return (stream, address);
-            }
-        }
-    }
-
-    fn local_addr(&self) -> std::io::Result<SocketAddr> {
-        self.0.local_addr()
-    }
 }

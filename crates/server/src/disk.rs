@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -79,7 +80,15 @@ impl FileDisk {
     /// when the process ends, however it ends.
     pub fn open(folder: &Path) -> Result<FileDisk, FolderError> {
         let io = |verb| move |e| FolderError::Io(folder.to_path_buf(), verb, e);
-        std::fs::create_dir_all(folder).map_err(io("create"))?;
+        let parent =
+            folder.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        std::fs::create_dir_all(parent).map_err(io("create"))?;
+        // It will hold every value, and the hashes of passwords.
+        std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
+            .map_err(io("create"))?;
         let path = folder.join(LOCK);
         let mut lock = OpenOptions::new()
             .read(true)
@@ -92,8 +101,6 @@ impl FileDisk {
         lock.set_len(0).map_err(io("lock"))?;
         writeln!(lock, "{}", std::process::id()).map_err(io("lock"))?;
         // The folder's own name must be durable too, or a first power failure takes the node with it.
-        let parent =
-            folder.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
         File::open(parent).and_then(|p| p.sync_all()).map_err(io("sync the parent of"))?;
         let folder = folder.to_path_buf();
         Ok(FileDisk {

@@ -166,7 +166,7 @@ async fn ask<P: Served>(caller: &Caller<P>, request: Request) -> Result<Option<R
     }
 }
 
-/// The reply to a command; the first call of a cluster declares the keyspace, and those beside it wait for that.
+/// The reply to a command; the first write of a cluster declares the keyspace, and those beside it wait for that.
 async fn declared<P: Served>(caller: &Caller<P>, command: Args) -> Reply {
     const TRIES: usize = 250;
     const PAUSE: Duration = Duration::from_millis(20);

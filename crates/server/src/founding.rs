@@ -2,6 +2,7 @@
 //! dial it every second: so it listens before it founds a second cluster at the address of the first.
 
 use crate::greeting::Greeting;
+use crate::lobby::Lobby;
 use crate::options::{NodeOptions, StartError};
 use crate::peer;
 use crate::tls::Tls;
@@ -9,7 +10,6 @@ use std::rc::Rc;
 use stdx::{Duration, NodeId};
 use tokio::net::TcpListener;
 use tokio::runtime::LocalOptions;
-use tokio::task::JoinSet;
 
 /// A peer pauses for a second at most, and its kernel repeats an unanswered `SYN` within two.
 const LISTEN: Duration = Duration::from_millis(3_500);
@@ -51,22 +51,17 @@ pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Resu
 }
 
 /// The first node that dials, of a cluster with this name.
-async fn caller(mut peers: TcpListener, tls: Option<Rc<Tls>>, name: &str) -> NodeId {
-    let mut greeters = JoinSet::new();
+async fn caller(peers: TcpListener, tls: Option<Rc<Tls>>, name: &str) -> NodeId {
+    let mut lobby = Lobby::new(peers, peer::MAX_GREETERS);
+    let hear = |stream, _| {
+        let tls = tls.clone();
+        async move { peer::first_words(stream, tls.as_deref()).await }
+    };
     loop {
-        let has_room = greeters.len() < peer::MAX_GREETERS;
-        tokio::select! {
-            (stream, _) = axum::serve::Listener::accept(&mut peers), if has_room => {
-                let tls = tls.clone();
-                greeters.spawn_local(async move { peer::first_words(stream, tls.as_deref()).await });
-            }
-            Some(said) = greeters.join_next() => {
-                if let Ok(Ok((Greeting::Hello { cluster, from, .. }, _))) = said
-                    && cluster.rsplit_once('#').map_or(&*cluster, |(name, _)| name) == name
-                {
-                    return from;
-                }
-            }
+        if let Ok((Greeting::Hello { cluster, from, .. }, _)) = lobby.next(hear).await
+            && cluster.rsplit_once('#').map_or(&*cluster, |(name, _)| name) == name
+        {
+            return from;
         }
     }
 }

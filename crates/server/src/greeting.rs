@@ -146,11 +146,12 @@ impl Identity {
         if to != self.me {
             return Err(Refusal::OtherNode { wanted: to, here: self.me });
         }
+        let is_proven = self.id.get().is_some() && cluster == self.name();
         match known(from) {
             Known::Peer if from != self.me => Ok(from),
-            Known::Struck if self.id.get().is_some() && cluster == self.name() => {
-                Err(Refusal::Struck(from))
-            }
+            // It has joined while this node was away, and may be the only one left to say so.
+            Known::Nobody if is_proven && from != self.me => Ok(from),
+            Known::Struck if is_proven => Err(Refusal::Struck(from)),
             _ => Err(Refusal::Stranger(from)),
         }
     }

@@ -9,7 +9,7 @@ use crate::journal::{Journal, LogThread};
 use crate::links::Links;
 use crate::metrics::LogMetrics;
 use crate::options::{Addresses, NodeOptions, StartError};
-use crate::shard::{Parts, Served, Shard, Turns};
+use crate::shard::{Company, Parts, Served, Shard, Turns};
 use crate::tables::{TableThread, Tables};
 use crate::tls::Tls;
 use crate::{client, clock, etcd, http, peer, scrub};
@@ -24,7 +24,7 @@ use std::time::Instant;
 use stdx::{Duration, NodeId, Now, Prng};
 use storage::Log;
 use tokio::runtime::LocalOptions;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc, watch};
 
 /// Connections the kernel may hold before they are accepted.
 const BACKLOG: i32 = 1024;
@@ -118,12 +118,12 @@ impl Progress {
     }
 }
 
-/// A running node.
+/// A running node. It stops when this is dropped.
 #[derive(Debug)]
 pub struct NodeHandle {
     addresses: Addresses,
     progress: Progress,
-    stop: Arc<Notify>,
+    stop: mpsc::Sender<Company>,
     ended: Arc<Notify>,
     thread: JoinHandle<Result<(), StartError>>,
 }
@@ -168,7 +168,15 @@ impl NodeHandle {
     /// Asks the node to drain: no new clients, no new commands, answers to all it took, at most for the
     /// request timeout.
     pub fn stop(&self) {
-        self.stop.notify_one();
+        NodeHandle::stop_together(std::slice::from_ref(self));
+    }
+
+    /// The same of several. None ends before all have drained: answers take a majority.
+    pub fn stop_together(nodes: &[NodeHandle]) {
+        let company = watch::channel(());
+        for node in nodes {
+            let _ = node.stop.try_send(company.clone()); // Unless it is stopping already.
+        }
     }
 
     /// Waits for the end of its threads; why it ended, if not by [`NodeHandle::stop`].
@@ -260,9 +268,9 @@ pub(crate) fn start_with<P: Served, J: Journal>(
     options.config.clients.most = Some(options.max_clients);
     let addresses = listeners.addresses;
     let progress = Progress::default();
-    let (stop, ended) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+    let ((stop, stopped), ended) = (mpsc::channel(1), Arc::new(Notify::new()));
     let name = named("node", &options.config);
-    let (told, stopped) = (progress.clone(), Arc::clone(&stop));
+    let told = progress.clone();
     let last = Last { progress: progress.clone(), ended: Arc::clone(&ended) };
     let body = move || {
         let _last = last;
@@ -300,7 +308,7 @@ fn run<P: Served, J: Journal>(
     opened: Opened<P, J>,
     rng: &Prng,
     progress: Progress,
-    stop: Arc<Notify>,
+    stop: mpsc::Receiver<Company>,
 ) -> Result<(), StartError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

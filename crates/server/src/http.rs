@@ -4,22 +4,27 @@
 
 mod keyspaces;
 
-use crate::client::admit;
+use crate::client::{admit, tune};
+use crate::lobby::Lobby;
 use crate::metrics::{LogMetrics, Machine, PeerMetrics, render};
 use crate::shard::{Served, Shard};
 use crate::socket::Stream;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
 use keyspaces::Door;
 use node::{Status, Traffic};
+use std::convert::Infallible;
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use stdx::{Bytes, Duration};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::LocalOptions;
 use tokio::sync::{mpsc, oneshot};
 
 /// A loop that has not come round for so long is not alive.
@@ -28,6 +33,8 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const QUICK_START: Duration = Duration::from_millis(500);
 /// Questions that may wait; more than that and the asker is told that the node is busy.
 const QUESTIONS: usize = 64;
+/// Connections that may be open.
+const CONNECTIONS: usize = 256;
 
 #[derive(Clone, Copy, Debug)]
 enum Topic {
@@ -62,18 +69,29 @@ pub(crate) fn serve<P: Served>(
         .route("/metrics", get(|State(q)| page(q, Topic::Metrics)))
         .route("/top", get(|State(q)| page(q, Topic::Top)))
         .with_state(ask)
-        .merge(keyspaces::routes(Door { ends, certified }))
-        .into_make_service_with_connect_info::<SocketAddr>();
-    // Only through a tap does axum know the addresses of another listener than tokio's.
-    let listener =
-        axum::serve::ListenerExt::tap_io(crate::descriptors::Sparing(listener), |stream| {
-            let _ = crate::client::tune(stream); // Unless it is gone already.
-        });
-    tokio::spawn(async move {
-        if let Err(error) = axum::serve(listener, router).await {
-            tracing::error!(%error, "the http server ended");
-        }
+        .merge(keyspaces::routes(Door { ends, certified }));
+    tokio::task::spawn_local(accept(listener, router));
+}
+
+async fn accept(listener: TcpListener, router: Router) -> Infallible {
+    let mut lobby = Lobby::new(listener, CONNECTIONS);
+    loop {
+        lobby.next(|stream, from| converse(stream, from, router.clone())).await;
+    }
+}
+
+async fn converse(stream: TcpStream, from: SocketAddr, router: Router) {
+    if !crate::descriptors::can_spare(&stream) || tune(&stream).is_err() {
+        return;
+    }
+    let service = hyper::service::service_fn(|mut request| {
+        request.extensions_mut().insert(ConnectInfo(from));
+        tower::ServiceExt::oneshot(router.clone(), request)
     });
+    if let Err(error) = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await
+    {
+        tracing::debug!(%from, %error, "an http client is gone");
+    }
 }
 
 /// Answers probes while `work` reads the log: who hears nothing takes the node for dead, and starts it again for ever.
@@ -88,7 +106,7 @@ pub(crate) fn while_starting<T>(
         let router = Router::new()
             .route("/livez", get(async || "ok\n"))
             .fallback(async || (StatusCode::SERVICE_UNAVAILABLE, "starting: opening the folder\n"));
-        axum::serve(TcpListener::from_std(listener.try_clone()?)?, router).await
+        match accept(TcpListener::from_std(listener.try_clone()?)?, router).await {}
     };
     let until_done = async {
         tokio::select! {
@@ -98,7 +116,8 @@ pub(crate) fn while_starting<T>(
     };
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let mut runtime = tokio::runtime::Builder::new_current_thread();
+            let runtime = runtime.enable_all().build_local(LocalOptions::default());
             if let Err(error) = runtime.and_then(|it| it.block_on(until_done)) {
                 tracing::warn!(%error, "no http until the node has started");
             }
@@ -167,7 +186,7 @@ fn top(status: &Status, certified: bool) -> String {
     format!("{}\n", serde_json::Value::Array(rows))
 }
 
-/// 200 only when every replica knows a leader and has caught up; else a line for each that lacks something.
+/// 200 if the node [is ready](node::Node::is_ready); else a line for each replica that lacks something.
 fn readiness(status: &Status, draining: bool) -> Answer {
     let mut text = String::new();
     if draining {

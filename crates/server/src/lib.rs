@@ -22,6 +22,7 @@
 //! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
+//! | `whereabouts` | where a peer's name leads; `lobby`: who has connected and is not known |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
 //! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; `brake`: one that is slow on demand |
 //! | `disk/untouched` | [`Untouched`]: one that is only read |
@@ -55,6 +56,7 @@ mod http;
 mod journal;
 mod lines;
 mod links;
+mod lobby;
 mod metrics;
 mod options;
 mod outbound;
@@ -68,6 +70,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod whereabouts;
 
 pub use disk::{FileDisk, FolderError, Untouched};
 pub use founding::Founds;

@@ -1,14 +1,17 @@
 //! Links between nodes: one TCP connection dialed to each peer, on which this node speaks, and one accepted
 //! from each, on which it listens. A link that goes down loses what was under way; nothing is sent twice.
 
-use crate::greeting::{GREETING, Greeting, Identity, Known, MESSAGE, Refusal};
+use crate::greeting::{GREETING, Greeting, Identity, MESSAGE, Refusal};
+use crate::links::Links;
+use crate::lobby::Lobby;
 use crate::outbound::Outbound;
 use crate::shard::{Served, Shard};
 use crate::socket::{Reading, Stream};
 use crate::tls::Tls;
-use std::cell::Cell;
+use crate::whereabouts::Whereabouts;
 use std::fmt;
 use std::io;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use stdx::{Duration, NodeId, Prng};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -18,7 +21,7 @@ use tokio::time::timeout;
 use wire::frame::{FrameError, FrameReader};
 use wire::{Wire, WireError};
 
-/// To connect and to greet; longer than any round trip, shorter than an operator's patience.
+/// To greet; longer than any round trip, shorter than an operator's patience.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(3);
 /// A peer whose kernel acknowledges nothing for so long is gone: the link is dialed anew.
 const UNACKNOWLEDGED: Duration = Duration::from_secs(3);
@@ -77,6 +80,14 @@ impl fmt::Display for LinkError {
     }
 }
 
+impl LinkError {
+    /// Whether a dialer was refused, by name or by TLS.
+    fn needs_an_operator(&self) -> bool {
+        matches!(self, LinkError::Refused(_))
+            || matches!(self, LinkError::Io(it) if it.kind() == io::ErrorKind::InvalidData)
+    }
+}
+
 impl From<io::Error> for LinkError {
     fn from(e: io::Error) -> LinkError {
         LinkError::Io(e)
@@ -94,8 +105,9 @@ pub(crate) async fn dial(
     let peer = to.node;
     let mut pause = FIRST_PAUSE;
     let mut last_said = String::new();
+    let mut whereabouts = Whereabouts::of(&address);
     loop {
-        let connected = connect(&to, &address, &identity, tls.as_deref()).await;
+        let connected = connect(&to, (&address, &mut whereabouts), &identity, tls.as_deref()).await;
         let is_away =
             matches!(connected, Err(LinkError::Io(_) | LinkError::Timeout | LinkError::Closed));
         let ended = match connected {
@@ -116,13 +128,14 @@ pub(crate) async fn dial(
         if matches!(ended, LinkError::Dismissed) {
             dismissed.notify_one();
         }
-        // A peer that is down for an hour gets one line, not one for each attempt.
-        let said = ended.to_string();
+        // A peer that is down for an hour gets one line, not one for each attempt; nor for each time of day.
+        let reason = ended.to_string();
+        let said = reason.replace(|it: char| it.is_ascii_digit(), "");
         if said != last_said {
-            if matches!(ended, LinkError::Refused(_)) {
-                tracing::error!(%peer, address, reason = said, "link");
+            if ended.needs_an_operator() {
+                tracing::error!(%peer, address, reason, "link");
             } else {
-                tracing::info!(%peer, address, reason = said, "no link");
+                tracing::info!(%peer, address, reason, "no link");
             }
             last_said = said;
         }
@@ -136,19 +149,19 @@ pub(crate) async fn dial(
 
 async fn connect(
     to: &Outbound,
-    address: &str,
+    (address, whereabouts): (&str, &mut Whereabouts),
     identity: &Identity,
     tls: Option<&Tls>,
 ) -> Result<Stream, LinkError> {
+    let stream = loop {
+        tokio::select! {
+            biased;
+            stream = whereabouts.reach() => break stream?,
+            // Its machine was off and has said nothing: the kernel would try again in a second or two.
+            () = to.is_back.notified() => {}
+        }
+    };
     let greet = async {
-        let stream = loop {
-            tokio::select! {
-                biased;
-                stream = TcpStream::connect(address) => break stream?,
-                // Its machine was off and has said nothing: the kernel would try again in a second or two.
-                () = to.is_back.notified() => {}
-            }
-        };
         tune(&stream)?;
         let mut stream = match tls {
             Some(tls) => tls.dial(stream, address).await?,
@@ -167,11 +180,10 @@ async fn connect(
 
 /// No delay for small messages, and a silent peer is noticed.
 fn tune(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
+    crate::client::tune(stream)?;
     let socket = socket2::SockRef::from(stream);
     socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
-    socket.set_tcp_notsent_lowat(UNSENT)?;
-    socket.set_keepalive(true)
+    socket.set_tcp_notsent_lowat(UNSENT)
 }
 
 async fn say(stream: &mut Stream, greeting: &Greeting) -> Result<(), LinkError> {
@@ -223,59 +235,51 @@ async fn speak(stream: Stream, to: &Outbound) -> LinkError {
 
 /// Accepts links until the runtime ends.
 pub(crate) async fn accept<P: Served>(listener: TcpListener, shard: Rc<Shard<P>>) {
-    let greeters = Rc::new(Cell::new(0));
+    let mut lobby = Lobby::new(listener, MAX_GREETERS);
+    let greet = |stream, address| {
+        let shard = Rc::clone(&shard);
+        async move {
+            let greeted = timeout(GREETING_TIMEOUT, greeted(stream, &shard.links)).await;
+            (address, greeted.unwrap_or(Err(LinkError::Timeout)))
+        }
+    };
     loop {
-        match listener.accept().await {
-            Ok((_, address)) if greeters.get() >= MAX_GREETERS => {
-                tracing::warn!(%address, "too many links are being set up: closed");
+        match lobby.next(greet).await {
+            (address, Ok(greeted)) => {
+                tokio::task::spawn_local(listen(address, greeted, Rc::clone(&shard)));
             }
-            Ok((stream, address)) => {
-                let (greeters, shard) = (Rc::clone(&greeters), Rc::clone(&shard));
-                tokio::task::spawn_local(async move {
-                    let (from, ended) = listen(stream, &greeters, &shard).await;
-                    let from = from.map(|n| n.0);
-                    match ended {
-                        LinkError::Refuses(_)
-                        | LinkError::Frame(_)
-                        | LinkError::Message(_)
-                        | LinkError::Kind(_) => {
-                            tracing::error!(%address, from, reason = %ended, "link from peer");
-                        }
-                        _ => tracing::debug!(%address, from, reason = %ended, "link ended"),
-                    }
-                });
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a peer");
-                tokio::time::sleep(LONGEST_PAUSE).await;
-            }
+            (address, Err(ended)) => report(address, None, &ended),
         }
     }
 }
 
+fn report(address: SocketAddr, from: Option<NodeId>, ended: &LinkError) {
+    let from = from.map(|n| n.0);
+    match ended {
+        LinkError::Refuses(_)
+        | LinkError::Frame(_)
+        | LinkError::Message(_)
+        | LinkError::Kind(_) => {
+            tracing::error!(%address, from, reason = %ended, "link from peer");
+        }
+        _ => tracing::debug!(%address, from, reason = %ended, "link ended"),
+    }
+}
+
 async fn listen<P: Served>(
-    stream: TcpStream,
-    greeters: &Cell<usize>,
-    shard: &Shard<P>,
-) -> (Option<NodeId>, LinkError) {
-    greeters.set(greeters.get() + 1);
-    let known = |node| shard.links.known(node);
-    let greeted = greeted(stream, shard.links.tls.as_deref(), &shard.links.identity, known);
-    let greeted = timeout(GREETING_TIMEOUT, greeted).await.unwrap_or(Err(LinkError::Timeout));
-    greeters.set(greeters.get() - 1);
-    let (from, stream) = match greeted {
-        Ok(greeted) => greeted,
-        Err(error) => return (None, error),
-    };
+    address: SocketAddr,
+    (from, stream): (NodeId, Stream),
+    shard: Rc<Shard<P>>,
+) {
     let replaced = shard.links.dialed_by(from);
     let frames = FrameReader::new(MAX_FRAME);
     let (reading, writing) = stream.into_split();
     let ended = tokio::select! {
-        ended = receive(reading, frames, from, shard) => ended,
+        ended = receive(reading, frames, from, &shard) => ended,
         () = replaced.notified() => LinkError::Replaced,
     };
     drop(writing);
-    (Some(from), ended)
+    report(address, Some(from), &ended);
 }
 
 /// How one who has dialed greets.
@@ -291,14 +295,9 @@ pub(crate) async fn first_words(
     Ok((hear(&mut stream).await?, stream))
 }
 
-async fn greeted(
-    stream: TcpStream,
-    tls: Option<&Tls>,
-    identity: &Identity,
-    known: impl Fn(NodeId) -> Known,
-) -> Result<(NodeId, Stream), LinkError> {
-    let (greeting, mut stream) = first_words(stream, tls).await?;
-    match identity.admit(greeting, known) {
+async fn greeted(stream: TcpStream, links: &Links) -> Result<(NodeId, Stream), LinkError> {
+    let (greeting, mut stream) = first_words(stream, links.tls.as_deref()).await?;
+    match links.identity.admit(greeting, |node| links.known(node)) {
         Ok(from) => {
             say(&mut stream, &Greeting::Welcome).await?;
             Ok((from, stream))

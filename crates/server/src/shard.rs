@@ -19,16 +19,18 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::rc::Rc;
-use std::sync::Arc;
 use stdx::{Duration, NodeId, Now, Numbered, Position};
 use storage::Answer;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc, watch};
 use wire::Batch;
 
 /// How long the node may take to say that its clients are gone, and they to hang up.
 const FAREWELL: Duration = Duration::from_millis(250);
 /// How long it waits for others to lead in its place: beyond that an election without it would have been quicker.
 const HANDOVER: Duration = Duration::from_millis(600);
+
+/// Nodes that stop together: each holds a receiver until it has drained.
+pub(crate) type Company = (watch::Sender<()>, watch::Receiver<()>);
 
 /// A core that this machine can serve: [`node::Node`], or a small one in tests.
 pub(crate) trait Served: Protocol<Request = Request, Output = Output> + 'static {
@@ -56,8 +58,8 @@ impl Served for node::Node {
         node::Node::status(self, now)
     }
 
-    fn is_ready(&self, _: Now) -> bool {
-        node::Node::is_ready(self)
+    fn is_ready(&self, now: Now) -> bool {
+        node::Node::is_ready(self, now)
     }
 
     fn gives_way(&self) -> bool {
@@ -232,21 +234,29 @@ impl<P: Served> Turns<P> {
     }
 
     /// Turns until `stop`, then hands over, drains for at most `patience` and ends the log.
-    pub(crate) async fn run(mut self, stop: Arc<Notify>, patience: Duration) {
-        let stopping = stop.notified();
-        tokio::pin!(stopping);
+    pub(crate) async fn run(mut self, mut stop: mpsc::Receiver<Company>, patience: Duration) {
+        let company = self.until(stop.recv()).await;
+        drop(stop);
+        self.resign().await;
+        self.drain(patience).await;
+        if let Some((others, own)) = company {
+            drop(own);
+            self.until(others.closed()).await;
+        }
+        self.log.join();
+        self.tables.join();
+    }
+
+    async fn until<T>(&mut self, event: impl Future<Output = T>) -> T {
+        tokio::pin!(event);
         loop {
             self.round();
             tokio::select! {
                 biased;
-                () = &mut stopping => break,
+                outcome = &mut event => return outcome,
                 () = self.wait() => {}
             }
         }
-        self.resign().await;
-        self.drain(patience).await;
-        self.log.join();
-        self.tables.join();
     }
 
     /// Lets others lead. Clients are served meanwhile, as at any node.

@@ -1,7 +1,7 @@
 //! Who speaks TLS with this node, and the certificates for it: read from files, and again whenever those change.
 
 use crate::socket::Stream;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
@@ -150,6 +150,7 @@ impl Loaded {
             let builder = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
                 .map_err(|e| wrong(certificate)(&e))?;
+            let verifies = believed.is_some();
             let builder = if let Some(all) = believed {
                 let verifier = WebPkiClientVerifier::builder_with_provider(all, provider()).build();
                 builder.with_client_cert_verifier(verifier.map_err(|e| wrong(roots)(&e))?)
@@ -158,7 +159,12 @@ impl Loaded {
             };
             let read = PrivateKeyDer::from_pem_file(key).map_err(|e| wrong(key)(&e))?;
             let config = builder.with_single_cert(chain.clone(), read);
-            config.map(Arc::new).map_err(|e| wrong(certificate)(&e))
+            let mut config = config.map_err(|e| wrong(certificate)(&e))?;
+            if verifies {
+                // Who resumes a session shows no certificate, and gets a new ticket: it would never expire.
+                config.session_storage = Arc::new(NoServerSessionStorage {});
+            }
+            Ok(Arc::new(config))
         };
         let dial = client_config(roots, Some((certificate, key)))?;
         let certified = server(Some(authority(roots, client_authority.as_deref())?))?;
@@ -181,6 +187,8 @@ pub(crate) struct Tls {
     options: TlsOptions,
     /// The certificates, when their files were written, and when somebody last looked.
     current: RefCell<(Loaded, Written, Instant)>,
+    /// Why newer files are not in use. They are tried again: `chown` does not count as writing.
+    failure: Cell<Option<TlsError>>,
 }
 
 impl fmt::Debug for Tls {
@@ -193,24 +201,37 @@ impl Tls {
     pub(crate) fn load(options: &TlsOptions) -> Result<Tls, TlsError> {
         let written = written(&options.files);
         let current = (Loaded::from(&options.files)?, written, Instant::now());
-        Ok(Tls { options: options.clone(), current: RefCell::new(current) })
+        Ok(Tls {
+            options: options.clone(),
+            current: RefCell::new(current),
+            failure: Cell::new(None),
+        })
     }
 
     /// What the files say now, or said before they were spoiled.
     fn current(&self) -> Loaded {
-        let mut current = self.current.borrow_mut();
-        let (loaded, before, looked) = &mut *current;
-        if looked.elapsed() >= LOOK_AGAIN {
-            *looked = Instant::now();
-            let now = written(&self.options.files);
-            if core::mem::replace(before, now) != now {
-                match Loaded::from(&self.options.files) {
-                    Ok(newer) => *loaded = newer,
-                    Err(error) => tracing::error!(%error, "TLS: the certificates from before stay"),
+        if self.current.borrow().2.elapsed() >= LOOK_AGAIN {
+            self.look_again();
+        }
+        self.current.borrow().0.clone()
+    }
+
+    pub(crate) fn look_again(&self) {
+        let (loaded, before, looked) = &mut *self.current.borrow_mut();
+        *looked = Instant::now();
+        let (now, told) = (written(&self.options.files), self.failure.take());
+        if *before == now {
+            return;
+        }
+        match Loaded::from(&self.options.files) {
+            Ok(newer) => (*loaded, *before) = (newer, now),
+            Err(error) => {
+                if told.as_ref() != Some(&error) {
+                    tracing::error!(%error, "TLS: the certificates from before stay");
                 }
+                self.failure.set(Some(error));
             }
         }
-        loaded.clone()
     }
 
     /// A client's connection, once its handshake is over.

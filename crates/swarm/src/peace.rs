@@ -99,7 +99,8 @@ impl Run<'_> {
                     return Some(format!("node {id} has not rebuilt group {group}"));
                 }
             }
-            if !core.is_ready() {
+            // With all leaders known, the time does not matter.
+            if !core.is_ready(stdx::Now::default()) {
                 return Some(format!("node {id} is not ready"));
             }
             if self.vacating.contains(&id) {

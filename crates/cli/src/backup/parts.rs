@@ -68,17 +68,12 @@ pub(super) fn within(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     if dir.join(manifest::NAME).is_file() {
         return Ok(vec![dir.to_owned()]);
     }
-    let entries = std::fs::read_dir(dir).map_err(failed)?;
-    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| Ok(entry?.path())).collect();
-    let mut paths = paths.map_err(failed)?;
+    let names = crate::whole::names_in(dir).map_err(failed)?;
+    let mut paths: Vec<PathBuf> = names.iter().map(|name| dir.join(name)).collect();
     if paths.iter().any(|it| it.is_file() && it.extension().is_some_and(|it| it == "atoll")) {
         return Err(no_manifest(dir));
     }
-    // What a run that was cut off has left is no backup; nor what the file system keeps for itself.
-    let is_left = |name: &std::ffi::OsStr| {
-        name.to_string_lossy().starts_with(crate::whole::PARTIAL) || name == "lost+found"
-    };
-    paths.retain(|path| path.is_dir() && !path.file_name().is_some_and(is_left));
+    paths.retain(|path| path.is_dir());
     paths.sort();
     Ok(paths.iter().map(|dir| within(dir)).collect::<Result<Vec<_>, _>>()?.concat())
 }

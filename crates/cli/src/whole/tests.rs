@@ -22,3 +22,16 @@ fn what_is_no_file_is_not_replaced() {
     let why = write_whole(dir.path(), b"1").unwrap_err();
     assert!(why.contains(&dir.path().display().to_string()), "{why}");
 }
+
+#[test]
+fn a_folder_that_is_there_is_filled_and_not_replaced() {
+    let root = tempfile::tempdir().unwrap();
+    let [volume, link] = ["volume", "link"].map(|name| root.path().join(name));
+    make_folder(&volume.join("lost+found")).unwrap();
+    std::os::unix::fs::symlink(&volume, &link).unwrap();
+    let fill = |dir: &Path| write_whole(&dir.join("last"), b"1");
+    fill_folder(&link, "last", |dir| fill(dir).and(Err::<(), _>("cut off".into()))).unwrap_err();
+    fill_folder(&link, "last", fill).unwrap();
+    assert_eq!(names_in(&volume).unwrap(), ["last"]);
+    assert!(fill_folder(&link, "last", fill).unwrap_err().ends_with("no backup"));
+}

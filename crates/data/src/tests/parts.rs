@@ -187,3 +187,18 @@ fn floats() {
         }
     }
 }
+
+#[test]
+fn keys_of_one_hash_fill_no_chunk_without_bounds() {
+    let (mut db, mut copy) = (Db::default(), Db::default());
+    let key = |n| [*b"\xb8\xfe\x6c\x39\x23\xa4\x4b\xbe", [n; 8], [0; 8], [0; 8]].concat();
+    assert_eq!(storage::hash_of(&key(1)), storage::hash_of(&key(2)));
+    let entry = Entry { value: Value::String(vec![7; 50_000].into()), ..entry() };
+    (0..100).for_each(|n| db.insert(&key(n), entry.clone()));
+    db.freeze();
+    while let Some(chunk) = db.chunk(64 << 10).ready() {
+        assert!(chunk.len() < 2 << 20);
+        copy.load_chunk(&chunk).unwrap();
+    }
+    assert_eq!(copy.len(), 100);
+}

@@ -74,7 +74,7 @@ const ALIASES: [(&str, &str); 6] = [
 ];
 
 /// Settings that are the same on every node and for good.
-const FIXED: [(&str, &str); 11] = [
+const FIXED: [(&str, &str); 10] = [
     ("appendfsync", "always"),
     ("appendonly", "yes"),
     ("bind", ""),
@@ -82,7 +82,6 @@ const FIXED: [(&str, &str); 11] = [
     ("maxmemory-policy", "noeviction"),
     ("min-replicas-to-write", "0"),
     ("replica-read-only", "yes"),
-    ("requirepass", ""),
     ("save", ""),
     ("slave-read-only", "yes"),
     ("timeout", "0"),
@@ -171,6 +170,10 @@ impl Node {
             .chain([
                 (NOTIFY, self.gateway.notified.to_string()),
                 ("maxclients", self.config.clients.most.unwrap_or(10_000).to_string()),
+                (
+                    "requirepass",
+                    self.config.clients.requirepass.as_ref().map_or("", |_| "(redacted)").into(),
+                ),
                 ("maxmemory", self.config.tables.memory.to_string()),
                 ("proto-max-bulk-len", self.config.max_value.to_string()),
             ])

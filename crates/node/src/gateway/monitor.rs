@@ -57,12 +57,9 @@ impl Node {
         let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
         let mut line = format!("{seconds}.{rest:06} [{} {}]", conn.database(), conn.address);
         quote(args.name(), &mut line);
-        for arg in args.iter().skip(1) {
-            // Passwords are nobody's business.
-            quote(
-                if matches!(spec.name, "auth" | "hello") { b"(redacted)" } else { arg },
-                &mut line,
-            );
+        let open = if spec.name == "hello" { 1 } else { super::slow::open_words(args) };
+        for (at, arg) in args.iter().enumerate().skip(1) {
+            quote(if at < open { arg } else { b"(redacted)" }, &mut line);
         }
         let line = Reply::simple(line);
         let monitors = core::mem::take(&mut self.gateway.monitors);

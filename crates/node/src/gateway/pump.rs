@@ -176,7 +176,11 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        let spec = data::lookup(args.name()).ok_or_else(|| data::unknown(&args))?;
+        let Some(spec) = data::lookup(args.name()) else {
+            // Any page in a browser can post to this port, and the lines of its body would be commands.
+            self.conn(id).closing |= args.is(0, "post") || args.is(0, "host:");
+            return Err(data::unknown(&args));
+        };
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
         conn.last.push_str(spec.name);
         if let Some(sub) = args.try_get(1).and_then(|name| data::subcommand(spec, name)) {
@@ -315,7 +319,7 @@ impl Node {
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
         if core::mem::take(&mut conn.fresh) {
             // The newest catalog does not know it either: it is empty.
-            let cx = Context { now_ms: now.wall.millis(), seed, ..Context::default() };
+            let cx = Context { now_ms: now.wall.millis(), seed, index: 1, ..Context::default() };
             let (_, args) = self.with_text((spec, args));
             let reply = data::read(&Db::default(), cx, &args).expect("nothing is due in nothing");
             self.track(id, keys_in(CATALOG_GROUP, &args)); // Its first key changes the catalog.

@@ -137,6 +137,10 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
         return Ok(Route::Many(groups.collect(), Merge::AllOk));
     }
     if spec.is_etcd() {
+        // A probe must not declare it: that would stand in the way of a restore, or give it too few replicas.
+        if catalog.get(data::etcd::KEYSPACE).is_none() && !matches!(spec.run, data::Run::Write(_)) {
+            return Ok(Route::Undeclared(data::etcd::KEYSPACE.into()));
+        }
         return in_one_log(catalog);
     }
     let mut positions = data::keys(spec, args);

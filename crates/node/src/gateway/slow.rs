@@ -206,11 +206,14 @@ impl Entry {
 }
 
 /// How many words of a command are no secret: passwords, and who has them, are not repeated.
-fn open_words(args: &Args) -> usize {
+pub(super) fn open_words(args: &Args) -> usize {
+    let is_secret = |at| args.is(at, "requirepass") || args.is(at, "masterauth");
     match () {
         () if args.is(0, "auth") => 1,
         () if args.is(0, "hello") => 3,
         () if args.is(0, "acl") => 2,
+        () if args.is(0, "migrate") => 6,
+        () if args.is(0, "config") && (2..args.len()).any(is_secret) => 2,
         () => usize::MAX,
     }
 }

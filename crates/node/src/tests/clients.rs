@@ -73,3 +73,14 @@ fn sort_looks_at_keys_that_are_surely_there() {
         assert!(refused.starts_with("-CROSSSLOT SORT by"), "{strays}: {refused}");
     }
 }
+
+#[test]
+fn the_body_of_an_http_request_is_not_executed() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    for (n, head) in ["POST / HTTP/1.1", "Host: localhost"].into_iter().enumerate() {
+        let commands = ["GET a", head, "SET a 2"].map(|line| line.split(' ').collect()).into();
+        trio.ask(n, Request::Commands { conn: ConnId(2), commands });
+    }
+    trio.turns(500);
+    assert_eq!(trio.run(2, 1, &["GET a"]), "$1 1");
+}

@@ -277,3 +277,20 @@ fn a_packet_is_passed_on_once_and_admitted_as_its_sender_is() {
     };
     assert_eq!(handed(3, 1, twice), (0, false), "wrapped twice");
 }
+
+#[test]
+fn a_link_that_fails_for_a_moment_deposes_no_quiet_leader() {
+    let mut cluster = placement::cluster(&[""; 3], |it| it);
+    cluster.does("KEYSPACE CREATE many PARTITIONS 30");
+    cluster.pass(20_000);
+    let terms = |node: &Node| node.groups().map(|(_, it)| it.raft.term()).sum::<u64>();
+    let before = terms(cluster.core(2));
+    for millis in [400, 700] {
+        assert!(cluster.core(2).groups().all(|(_, it)| it.raft.is_quiet()));
+        cluster.cut = vec![(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))];
+        cluster.pass(millis);
+        cluster.cut.clear();
+        cluster.pass(15_000);
+        assert_eq!(terms(cluster.core(2)), before, "cut for {millis} ms");
+    }
+}

@@ -46,3 +46,14 @@ fn they_take_the_right_to_all_their_keys() {
         assert_eq!(said(&mut trio, 2).map(|it| !it.starts_with("-NOPERM")), allowed, "{keys}");
     }
 }
+
+#[test]
+fn a_read_declares_nothing_and_misses_no_declaration() {
+    let mut trio = in_memory();
+    assert!(said(&mut trio, 1)[1].starts_with('$'));
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LIST"]), "*1 $7 default");
+    trio.cut = Some(NodeId(2));
+    trio.turns(2_000);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE etcd", "SET etcd:k value"]), "+OK +OK");
+    assert!(said(&mut trio, 1)[1].starts_with("-CLUSTERDOWN"));
+}

@@ -133,7 +133,7 @@ fn comes_back_to_a_newcomer(trio: &mut Trio, away: usize) -> Option<NodeId> {
         trio.turns(1_000);
     }
     trio.cut = None;
-    trio.turns(5_000);
+    trio.turns(if trio.by_address { 15_000 } else { 5_000 });
     assert_eq!(trio.registered(away), known + 2);
     trio.nodes[away].0.core().groups[&CATALOG_GROUP].leader_node()
 }
@@ -340,4 +340,69 @@ fn a_node_that_hears_nobody_at_its_new_address_tells_it() {
         cluster.pass(15_000);
         assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(at).peer);
     }
+}
+
+#[test]
+fn a_founder_that_missed_the_first_join_tells_newcomers_where_it_is() {
+    // Gossip would find a detour.
+    let mut trio =
+        Trio::with(256 << 10, |n| Config { detector: crate::Detector::Phi, ..config(n) });
+    trio.by_address = true;
+    trio.loses = |it| matches!(it, crate::Content::Relayed { .. });
+    assert!(comes_back_to_a_newcomer(&mut trio, 0).is_some());
+}
+
+#[test]
+fn a_newcomer_corrects_the_address_that_it_asked_with() {
+    let mut trio = Trio { by_address: true, ..Trio::new() };
+    trio.turns(1_000);
+    let invitation = trio.ask_to_join(0, newcomer(9, 1_004)).unwrap();
+    trio.start_new(joiner(9, Some(invitation)));
+    trio.turns(15_000);
+    assert_eq!(trio.registered(0), 3, "nothing is placed where nobody gets to");
+    trio.start_again(3, joiner(4, None));
+    trio.turns(15_000);
+    assert_eq!(trio.registered(3), 4);
+}
+
+#[test]
+fn who_was_away_while_all_it_knew_have_left_is_called_back() {
+    let mut trio = Trio { by_address: true, ..Trio::four(Planted::NONE) };
+    trio.cut = Some(NodeId(4));
+    for _ in 5..=9 {
+        trio.join(0);
+        trio.turns(2_000);
+    }
+    for founder in 1..=3 {
+        assert_eq!(trio.run(4, 1, &[&format!("NODE DECOMMISSION {founder}")]), "+OK");
+        trio.settled();
+    }
+    (0..3).for_each(|n| trio.ask(n, Request::Dismissed)); // As their links would tell them.
+    trio.turns(2_000);
+    trio.cut = None;
+    assert!((0..3_000).any(|_| {
+        trio.turn();
+        trio.nodes[3]
+            .0
+            .core()
+            .vouching
+            .is_on_probation(Now { mono: Instant(trio.now), ..Now::default() })
+    }));
+    trio.turns(1_000);
+    assert_eq!(trio.run(3, 1, &["INCR a"]), ":2");
+}
+
+#[test]
+fn the_register_of_another_cluster_is_not_believed() {
+    let mut ours = Trio::four(Planted::NONE);
+    let mut theirs = Trio::new();
+    for number in 4..20 {
+        theirs.ask_to_join(0, newcomer(number, number)).unwrap();
+    }
+    let (before, stranger) = (ours.nodes[3].0.core().cluster.clone(), theirs.nodes[0].0.core());
+    assert!(stranger.cluster.nodes.version() > before.nodes.version());
+    let packet = stranger.packet(crate::Content::Nodes(stranger.cluster.nodes.clone()));
+    ours.nodes[3].0.receive(NodeId(9), packet);
+    ours.turns(10);
+    assert_eq!(ours.nodes[3].0.core().cluster, before);
 }

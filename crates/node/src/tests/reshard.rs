@@ -458,3 +458,14 @@ fn a_partition_with_copies_of_keys_is_not_backed_up_and_forgets_them_if_the_merg
     cluster.comes_to_rest();
     assert_eq!(cluster.says("DBSIZE"), ":300");
 }
+
+#[test]
+fn what_would_be_split_again_is_not_merged() {
+    let sizes = crate::Sizes { split_bytes: 4_000, split_rate: 0, merge_bytes: 100_000 };
+    let mut trio = Trio::with(256 << 10, |n| Config { sizes, ..config(n) }).filled(80);
+    let [first, second] = [(); 2].map(|()| {
+        trio.turns(20_000);
+        trio.nodes[0].0.core().catalog().epoch
+    });
+    assert!(first == second && trio.shares().len() > 1);
+}

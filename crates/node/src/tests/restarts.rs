@@ -16,7 +16,7 @@ impl Cluster {
         self.start(n);
         assert!((0..60_000).any(|_| {
             self.pass(1);
-            self.core(n).is_ready()
+            self.core(n).is_ready(self.time())
         }));
     }
 }
@@ -71,4 +71,41 @@ fn a_node_without_a_replica_does_not_wait_for_a_leader_that_was_stopped() {
         assert!(cluster.time_of(abroad, "SET a 2") < 50);
         cluster.start_until_ready(leader);
     }
+}
+
+impl Cluster {
+    #[track_caller]
+    fn stays_ready(&mut self, nodes: &[usize], millis: u64) {
+        for _ in 0..millis {
+            self.pass(1);
+            assert!(nodes.iter().all(|n| self.core(*n).is_ready(self.time())));
+        }
+    }
+}
+
+#[test]
+fn nodes_stay_ready_through_an_election_but_not_without_a_majority() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE new PARTITIONS 6");
+    cluster.stays_ready(&[0, 1, 2], 2_000);
+    cluster.crash(2);
+    cluster.stays_ready(&[0, 1], 3_000);
+    cluster.crash(1);
+    cluster.pass(6_000);
+    assert!(!cluster.core(0).is_ready(cluster.time()));
+}
+
+#[test]
+fn a_move_from_a_dead_node_makes_no_other_unready() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE one REPLICATION raft N=1");
+    cluster.says("KEYSPACE MOVE one TO 3");
+    cluster.stays_ready(&[0, 1, 2], 4_000);
+    cluster.crash(2);
+    cluster.does("KEYSPACE MOVE one TO 1");
+    cluster.stays_ready(&[0, 1], 4_000);
+    cluster.crash(0);
+    cluster.start_until_ready(0);
 }

@@ -108,3 +108,17 @@ fn passwords_are_new_each_time() {
         assert!(trio.run(0, 1, &[&format!("ACL GENPASS {bits}")]).starts_with("-ERR"));
     }
 }
+
+#[test]
+fn passwords_in_refused_commands_and_in_settings_are_not_shown() {
+    let mut trio = Trio::with(256 << 10, |n| {
+        let mut config = config(n);
+        config.clients.requirepass = Some("hidden".into());
+        config
+    });
+    trio.run(0, 1, &["AUTH hidden", "CONFIG SET slowlog-log-slower-than 0"]);
+    trio.run(0, 1, &["CONFIG SET hz 9 requirepass hidden2", "MIGRATE h 1 k 0 9 AUTH hidden3"]);
+    assert!(trio.run(0, 1, &["CONFIG GET requirepass"]).ends_with("(redacted)"));
+    let noted = trio.run(0, 1, &["SLOWLOG GET -1"]);
+    assert!(noted.contains("MIGRATE") && !noted.contains("hidden"), "{noted}");
+}

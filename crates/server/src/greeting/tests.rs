@@ -84,3 +84,13 @@ fn who_was_struck_out_hears_so_from_its_own_cluster_only() {
     assert_eq!(greets(None), Err(Refusal::Stranger(NodeId(1))));
     assert_eq!(greets(Some(7)), Err(Refusal::Struck(NodeId(1))));
 }
+
+#[test]
+fn an_unknown_number_is_let_in_if_it_names_the_clusters_own() {
+    let [ours, from] = [2, 9].map(|node| Identity::new("blue", NodeId(node)));
+    let greets = || ours.admit(from.hello(NodeId(2)), |_| Known::Nobody);
+    ours.learn(Some(7));
+    assert_eq!(greets(), Err(Refusal::Stranger(NodeId(9))));
+    from.learn(Some(7));
+    assert_eq!(greets(), Ok(NodeId(9)));
+}

@@ -59,6 +59,8 @@ async fn get(client: &Client, revision: i64) -> Result<RangeResponse, Status> {
 #[test]
 fn calls_at_the_same_time_have_revisions_of_their_own() {
     with_node(None, async |client, node| {
+        assert_eq!(get(client, 0).await.unwrap().header.unwrap().revision, 1);
+        talk(&mut connect(node), b"KEYSPACE LIST\r\n", b"*1\r\n");
         let one = |client| async move {
             put(&client, "v".into()).await.unwrap().header.unwrap().revision
         };

@@ -1,11 +1,11 @@
-//! A connection under TLS whose other side reads late.
+//! Connections under TLS.
 
 use super::PATIENCE;
-use crate::socket::{Reading, Writing};
+use crate::socket::{Reading, Stream, Writing};
 use crate::tls::{Secured, Tls, TlsFiles, TlsOptions};
 use std::cell::Cell;
 use std::io::ErrorKind::WouldBlock;
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 fn tls(dir: &std::path::Path) -> Tls {
@@ -19,13 +19,16 @@ fn tls(dir: &std::path::Path) -> Tls {
     Tls::load(&TlsOptions { files, clients, certified: false, peers }).unwrap()
 }
 
-async fn pair(tls: &Tls) -> (Reading, Writing) {
+async fn connected() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (dialed, accepted) = tokio::join!(TcpStream::connect(address), listener.accept());
-    let (dialed, (accepted, _)) = (dialed.unwrap(), accepted.unwrap());
-    let address = address.to_string();
-    let (here, there) = tokio::join!(tls.dial(dialed, &address), tls.client(accepted));
+    (dialed.unwrap(), accepted.unwrap().0)
+}
+
+async fn pair(tls: &Tls) -> (Reading, Writing) {
+    let (dialed, accepted) = connected().await;
+    let (here, there) = tokio::join!(tls.dial(dialed, "127.0.0.1:1"), tls.client(accepted));
     let (reading, writing) = here.unwrap().into_split();
     // The other two halves live on in these: a session ends with its last half.
     let (_, far) = there.unwrap().into_split();
@@ -71,4 +74,41 @@ async fn what_is_told_as_written_arrives() {
     let both = async { tokio::join!(write, read).1 };
     let read = tokio::time::timeout(PATIENCE, both).await.expect("what was told as written");
     assert_eq!(Some(read), told.get());
+}
+
+/// The dialer's end, once it has read all that came with the handshake.
+async fn link(from: &Tls, to: &Tls) -> std::io::Result<Stream> {
+    let (dialed, accepted) = connected().await;
+    let (mut here, mut there) =
+        tokio::try_join!(from.dial(dialed, "127.0.0.1:1"), to.peer(accepted))?;
+    there.write_u8(1).await?;
+    here.read_u8().await?;
+    Ok(here)
+}
+
+#[tokio::test(flavor = "local")]
+async fn a_certificate_is_shown_every_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let tls = tls(dir.path());
+    for _ in 0..2 {
+        let Ok(Stream::Tls(link)) = link(&tls, &tls).await else { panic!("no link") };
+        assert_eq!(
+            link.get_ref().1.handshake_kind(),
+            Some(tokio_rustls::rustls::HandshakeKind::Full)
+        );
+    }
+}
+
+#[tokio::test(flavor = "local")]
+async fn files_that_were_of_no_use_are_tried_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (tls(dir.path()), tls(dir.path()));
+    let path = dir.path().join("key");
+    let key = std::fs::read(&path).unwrap();
+    for (bytes, is_used) in [(&[][..], false), (&key, true)] {
+        std::fs::write(&path, bytes).unwrap();
+        std::fs::File::open(&path).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        old.look_again();
+        assert_eq!(link(&new, &old).await.is_ok(), is_used);
+    }
 }

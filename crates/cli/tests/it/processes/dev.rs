@@ -76,3 +76,43 @@ fn dev_command_says_which_port_is_taken() {
     assert!(said.contains(&format!("port {}", base + 1)) && said.contains("--port"), "{said}");
     drop(taken);
 }
+
+#[test]
+fn who_waits_at_any_node_is_told_when_all_stop() {
+    for node in 0..3 {
+        let (dir, port) = (tempfile::tempdir().expect("a folder"), port_base());
+        let mut process = start(dir.path().to_str().expect("an ordinary path"), port);
+        let connect = move || Client::connect(local(port + node)).expect("a node that is ready");
+        let worker = std::thread::spawn(move || connect().text("BLPOP jobs 0"));
+        let mut client = connect();
+        while !client.text("INFO clients").contains("blocked_clients:1") {
+            assert!(!worker.is_finished());
+        }
+        process.signal("-INT");
+        let said = worker.join().expect("an answer");
+        assert!(said.contains("UNBLOCKED"), "{said}");
+        assert_eq!(process.ended().code(), Some(0));
+    }
+}
+
+#[test]
+fn a_node_that_waits_for_its_seed_ignores_a_hangup_and_heeds_a_stop() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let [data, file] = ["data", "node.toml"].map(|name| dir.path().join(name));
+    let (seed, port) = (TcpListener::bind(local(0)).expect("a port"), port_base());
+    let (client, peer, at) = (local(port), local(port + 1), seed.local_addr().expect("bound"));
+    let text = format!(
+        "cluster='t'\ndir='{}'\nclient='{client}'\npeer='{peer}'\nseed='{at}'\n",
+        data.display()
+    );
+    std::fs::write(&file, text + "snapshot-bytes='1MiB'").expect("room");
+    let mut process =
+        Process::start(&["serve", "--config", file.to_str().expect("an ordinary path")]);
+    let _silent = seed.accept().expect("it asks");
+    process.signal("-HUP");
+    process.signal("-TERM");
+    assert_eq!(process.ended().code(), Some(1));
+    assert!(process.err_to_the_end().contains("it was stopped before"));
+    let mode = std::os::unix::fs::MetadataExt::mode(&data.metadata().expect("made"));
+    assert_eq!(mode & 0o77, 0, "others may read its data");
+}
