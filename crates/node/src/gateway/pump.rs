@@ -318,7 +318,7 @@ impl Node {
         let seed = self.rng.next_u64();
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
         if core::mem::take(&mut conn.fresh) {
-            // The newest catalog does not know it either: it is empty.
+            // The newest catalog does not know it either: it is empty. etcd's revisions begin at 1.
             let cx = Context { now_ms: now.wall.millis(), seed, index: 1, ..Context::default() };
             let (_, args) = self.with_text((spec, args));
             let reply = data::read(&Db::default(), cx, &args).expect("nothing is due in nothing");
