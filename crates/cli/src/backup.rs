@@ -5,7 +5,9 @@ pub(crate) mod common;
 mod increment;
 pub(crate) mod manifest;
 pub(crate) mod moment;
+mod origin;
 pub(crate) mod parts;
+mod progress;
 pub(crate) mod read;
 #[cfg(test)]
 mod tests;
@@ -16,7 +18,9 @@ use crate::{Failure, out};
 use chunks::{Kind, Written};
 use common::Common;
 use manifest::{File, Manifest};
+use origin::Origin;
 use parts::{Partitions, complete, contract_of, cut_of, keyspaces, partitions, parts, table_of};
+pub(crate) use progress::Progress;
 use std::fs::TryLockError;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
@@ -77,7 +81,7 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
     let doubt = parts::is_up_to_date(&mut client).err();
-    all(args, (&keyspaces(&mut client)?, doubt), dir)
+    all(args, (&keyspaces(&mut client)?, doubt), &Origin::of(&mut client)?, dir)
 }
 
 fn verify(dir: &Path) -> Result<(), Failure> {
@@ -87,7 +91,15 @@ fn verify(dir: &Path) -> Result<(), Failure> {
             .iter()
             .for_each(|line| out::line(format_args!("{line}")));
     }
-    let Some(common) = Common::read(dir)? else { return Ok(()) };
+    let Some(common) = Common::read(dir)? else {
+        if all.iter().any(|parts| parts[0].0.starts_with(dir.join(parts[0].1.whose()))) {
+            out::line(format_args!(
+                "NO {}: keys only, or the run did not end and keyspaces are missing",
+                common::NAME
+            ));
+        }
+        return Ok(());
+    };
     common.describe(dir);
     common.misses_none(&all)
 }
@@ -96,12 +108,16 @@ fn verify(dir: &Path) -> Result<(), Failure> {
 fn all(
     args: &Backup,
     (names, doubt): (&[String], Option<Failure>),
+    origin: &Origin,
     dir: &Path,
 ) -> Result<(), Failure> {
     let (mut taken, mut missing) = (Vec::new(), Vec::new());
+    let mut earlier = Vec::new();
     for part in parts(dir).unwrap_or_default() {
         // What cannot be read fails by itself, below.
         if let Ok(held) = Manifest::read(&part) {
+            origin.may_add_to(&part, &held)?;
+            earlier.push(held.whose().to_owned());
             let is_at = |dir: &Path| parts::belongs((&part, &held), held.whose(), dir);
             match is_at(&dir.join(held.whose())) {
                 Err(why) if is_at(dir).is_ok() => return Err(why), // The whole folder is that keyspace's.
@@ -129,9 +145,12 @@ fn all(
     missing.extend(
         doubt.map(|why| format!("newer keyspaces, users and functions may be missing: {why}")),
     );
+    // One that has failed this time must not pass for dropped.
+    let there =
+        names.iter().filter(|it| taken.contains(it) || earlier.contains(it)).cloned().collect();
     if !args.keys_only && may_write {
         let client = Client::connect(&args.addr, args.password.as_deref());
-        if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.beside(taken).write(dir)) {
+        if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.beside(there).write(dir)) {
             missing.push(format!(
                 "users and functions are not backed up: {why}; --keys-only does without"
             ));
@@ -157,12 +176,13 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
         }
         std::thread::sleep(PAUSE);
     };
-    let contract = contract_of(client, keyspace)?;
+    let (contract, origin) = (contract_of(client, keyspace)?, Origin::of(client)?);
     let form = |contract: &str| format!("{} TABLE {}", cut_of(contract), table_of(contract));
     let earlier = if dir.exists() { parts::within(dir)? } else { Vec::new() };
     for part in earlier {
         let held = Manifest::read(&part)?;
         parts::belongs((&part, &held), keyspace, dir)?;
+        origin.may_add_to(&part, &held)?;
         if form(&held.contract) != form(&contract) {
             return Err(format!(
                 "{}: of keyspace {keyspace} as it was cut and kept then (`{}`), now it is `{}`: take another folder",
@@ -186,8 +206,8 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
         |why| if source.was_cut() == Ok(true) { source.cut_meanwhile(dir) } else { why },
     )?;
     match &before.names[..] {
-        [_] => promise(dir, &contract),
-        names => folders(names, dir).try_for_each(|(_, dir)| promise(&dir, &contract)),
+        [_] => promise(dir, &contract, &origin),
+        names => folders(names, dir).try_for_each(|(_, dir)| promise(&dir, &contract, &origin)),
     }
 }
 
@@ -205,12 +225,14 @@ fn hold_folder(dir: &Path, is_of_several: bool) -> Result<Option<std::fs::File>,
 }
 
 /// A restore is to promise what the keyspace did last, not what it did at the first run.
-fn promise(dir: &Path, contract: &str) -> Result<(), Failure> {
+fn promise(dir: &Path, contract: &str, origin: &Origin) -> Result<(), Failure> {
     let mut manifest = Manifest::read(dir)?;
-    if manifest.contract == contract {
+    let before = manifest.clone();
+    manifest.contract = contract.into();
+    manifest.origin.0.extend(origin.0.clone());
+    if manifest == before {
         return Ok(());
     }
-    manifest.contract = contract.into();
     manifest.write(dir)?;
     sync_folder(dir)
 }
@@ -452,26 +474,4 @@ pub(crate) fn write(
     file.as_file().sync_all().map_err(failed)?;
     file.persist(&path).map_err(|e| failed(e.error))?;
     Ok(written)
-}
-
-/// A line a second, for whoever waits.
-pub(crate) struct Progress {
-    what: String,
-    next: Instant,
-}
-
-impl Progress {
-    const EVERY: Duration = Duration::from_secs(1);
-
-    pub(crate) fn new(what: String) -> Progress {
-        Progress { what, next: Instant::now() + Progress::EVERY }
-    }
-
-    /// So much is done.
-    pub(crate) fn saw(&mut self, bytes: u64) {
-        if Instant::now() >= self.next {
-            out::line(format_args!("{}: {bytes} bytes so far", self.what));
-            self.next = Instant::now() + Progress::EVERY;
-        }
-    }
 }

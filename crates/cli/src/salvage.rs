@@ -61,7 +61,10 @@ pub(crate) fn run(args: &Salvage) -> Result<(), Failure> {
         job.keyspace(it).err().map(|why| format!("keyspace {} is not salvaged: {why}", it.name))
     };
     let mut missing: Vec<String> = keyspaces.iter().filter_map(failed).collect();
-    if args.keyspace.is_none() && missing.len() < keyspaces.len() {
+    // Keyspaces may have been salvaged one by one before.
+    let is_left = keyspaces.iter().any(|it| args.dir.join(&it.name).exists())
+        && Common::read(&args.dir) == Ok(None);
+    if args.keyspace.is_none() && (missing.len() < keyspaces.len() || is_left) {
         let users = catalog.users().map(|(name, user)| user.line(name));
         let libraries = catalog.libraries().iter().map(|(name, it)| (name.clone(), &it.code()[..]));
         let common = Common::new(users, libraries);

@@ -25,7 +25,7 @@ pub(crate) struct Common {
     users: BTreeMap<String, String>,
     /// The code of each, in base 64.
     libraries: BTreeMap<String, String>,
-    /// Those that the run has put beside it.
+    /// Those that the cluster had at that run, and that are beside it.
     #[serde(default)]
     keyspaces: Vec<String>,
 }
@@ -64,7 +64,7 @@ impl Common {
         Common { keyspaces, ..self }
     }
 
-    /// Whether the last run did not take this keyspace. Older releases and salvages do not say.
+    /// Whether this keyspace was no more at the last run. Older releases and salvages do not say.
     pub(crate) fn has_left_out(&self, keyspace: &str) -> bool {
         !self.keyspaces.is_empty() && self.keyspaces.iter().all(|it| it != keyspace)
     }

@@ -2,6 +2,7 @@
 //! it names counts: it is written last, and replaced as a whole.
 
 use super::chunks::{Kind, Written};
+use super::origin::Origin;
 use crate::Failure;
 use crate::whole::write_whole;
 use serde::de::DeserializeOwned;
@@ -18,6 +19,9 @@ pub(crate) struct Manifest {
     format: u32,
     /// The cluster it was taken from.
     pub(crate) cluster: String,
+    /// As the runs that succeeded have seen it. Older releases and salvages do not say it.
+    #[serde(default, skip_serializing_if = "Origin::is_unknown")]
+    pub(super) origin: Origin,
     pub(crate) keyspace: String,
     /// Tells it from an earlier or later one of that name. Older releases and salvages do not say it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -80,7 +84,15 @@ impl Manifest {
     }
 
     pub(crate) fn new(cluster: String, keyspace: String, contract: String) -> Manifest {
-        Manifest { format: FORMAT, cluster, keyspace, group: None, contract, files: Vec::new() }
+        Manifest {
+            format: FORMAT,
+            cluster,
+            origin: Origin::default(),
+            keyspace,
+            group: None,
+            contract,
+            files: Vec::new(),
+        }
     }
 
     /// The text, its checksum included.

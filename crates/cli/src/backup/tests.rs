@@ -139,3 +139,25 @@ fn a_full_state_never_takes_the_name_of_another() {
     assert_eq!(admitted(&manifest), [false, false, true]);
     assert!(manifest.admits("another", 7).is_err());
 }
+
+#[test]
+fn a_cluster_is_known_again_whichever_nodes_have_come_and_gone() {
+    let origin = |text: &str| {
+        let marks = text.split(' ').filter_map(|it| it.split_once('='));
+        super::Origin(marks.map(|(name, it)| (name.into(), it.into())).collect())
+    };
+    for (earlier, now, differs) in [
+        ("1=a 2=b", "2=b 3=c", false),
+        ("1=a", "4=d id=d", false),
+        ("4=d id=d", "7=g id=d", false),
+        ("1=a id=d", "1=a", false),
+        ("", "1=a", false),
+        ("1=a id=d", "", false),
+        ("1=a", "4=x", true),
+        ("1=a 2=b", "1=x 2=y", true),
+        ("4=d id=d", "1=x", true),
+        ("4=d id=d", "1=x id=x", true),
+    ] {
+        assert_eq!(origin(now).differs_from(&origin(earlier)), differs, "{earlier}, then {now}");
+    }
+}

@@ -25,7 +25,7 @@ const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000>
                      WITH [R=n] [W=n] [CONTEXT=...] command | SESSION ON [ryw] [mr] [mw] [wfr] | SESSION TOKEN | \
                      SESSION FROM token | SESSION OFF | EVIDENCE ON | OFF | LAST | BACKUP BEGIN keyspace | \
                      BACKUP CHUNK seq | BACKUP END | BACKUP LOG keyspace index term tail upto | \
-                     BACKUP HOLD keyspace milliseconds | \
+                     BACKUP HOLD keyspace milliseconds | BACKUP ORIGIN | \
                      RESTORE CREATE keyspace [clause ...] | RESTORE CLOSE default | RESTORE STATUS keyspace | \
                      RESTORE CHUNK keyspace backup seq time part [part ...] | \
                      RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace | REBUILD keyspace";
@@ -82,6 +82,11 @@ impl Node {
             b"session" => return self.session_command(id, &args),
             b"evidence" => return self.evidence_command(id, &args),
             b"rebuild" if args.len() == 3 => return self.rebuild_command(now, id, args, out),
+            b"backup" if args.is(2, "origin") && args.len() == 3 => {
+                let origin = self.origin();
+                self.conn(id).reply(&origin);
+                return Ok(());
+            }
             b"beaten" => return self.beaten_command(now, id, args, out),
             _ => {}
         }
@@ -127,6 +132,16 @@ impl Node {
         } else {
             self.restore_step(now, id, (group, name), &args, out)
         }
+    }
+
+    /// What tells this cluster from another of its name: the disk of each node that this one has met, and its id once
+    /// it has one.
+    fn origin(&self) -> Reply {
+        let met = self.peers.values().map(|it| it.identity).chain([self.identity]);
+        let disks = met.map(|it| (format!("disk {}", it.node), it.disk));
+        let marks = disks.chain(self.cluster.nodes.cluster().map(|id| ("id".into(), id)));
+        let marks = marks.map(|(name, it)| (Reply::bulk(name), Reply::bulk(format!("{it:016x}"))));
+        Reply::Map(marks.collect())
     }
 
     /// Answered when this node knows that it is closed.

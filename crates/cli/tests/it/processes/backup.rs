@@ -347,6 +347,12 @@ fn users_and_functions_are_added_and_nothing_is_overwritten() {
     assert_eq!(path.metadata().expect("there").mode() & 0o077, 0);
 
     let (new, whole) = (Cluster::start(""), std::fs::read_to_string(&path).expect("there"));
+    // The nightly run comes before the restore, and the new log is the longer one.
+    (0..20).for_each(|_| _ = new.client(1).text("DEL health"));
+    let (done, said) =
+        atoll(&["backup", "--addr", &new.client_address(1).to_string(), "--all", into]);
+    assert!(!done && said.contains("founded anew"), "{said}");
+    assert_eq!(std::fs::read_to_string(&path).expect("there"), whole);
     std::fs::write(&path, whole.replace("+get", "+del")).expect("writable");
     for (done, said) in [atoll(&["backup", "verify", into]), restore(&new, 1, &dir, &[])] {
         assert!(!done && said.contains("_CLUSTER offset"), "{said}");
