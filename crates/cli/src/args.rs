@@ -213,6 +213,9 @@ pub(crate) enum KeyspaceVerb {
     Drop {
         /// Its name
         name: String,
+        /// Do not wait for these nodes, such as 4,5: they are off for good. Salvage what is left first
+        #[arg(long, value_name = "NODES", value_delimiter = ',')]
+        without: Vec<String>,
     },
     /// Name all keyspaces
     List,

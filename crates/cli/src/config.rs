@@ -264,6 +264,9 @@ impl Source<'_> {
             let key = line.split_once('=').map_or(line, |(key, _)| key).trim();
             (!key.is_empty()).then(|| format!("`{key}`"))
         });
+        // The parser repeats what it has found, and logs are read by more people than this file.
+        let tells = key.as_deref() == Some("`requirepass`") && message.starts_with("invalid type");
+        let message = if tells { "expected a password in quotes".to_owned() } else { message };
         ConfigError { file: self.file.to_owned(), line, key, message }
     }
 

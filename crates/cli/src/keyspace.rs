@@ -52,8 +52,9 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             client.ask(&words)?;
             show(&mut client, name)?;
         }
-        KeyspaceVerb::Drop { name } => {
-            client.ask(&["KEYSPACE", "DROP", name])?;
+        KeyspaceVerb::Drop { name, without } => {
+            let words = ["KEYSPACE", "DROP", name, "WITHOUT", &without.join(",")];
+            client.ask(if without.is_empty() { &words[..3] } else { &words })?;
             out::line(format_args!("keyspace {name} is gone"));
         }
         KeyspaceVerb::Explain { name, partition } => {

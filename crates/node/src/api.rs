@@ -203,6 +203,12 @@ pub enum Event {
         /// Bytes of entries that were kept for it.
         logged: u64,
     },
+    /// A snapshot that was being sent or received, or a backup, was given up: the disk has no room for the log that
+    /// it kept.
+    CopyEnded {
+        /// The keyspace, or `catalog`.
+        keyspace: String,
+    },
     /// Entries that were kept on disk for a follower have become too many: it will need a snapshot.
     Unspooled {
         /// The keyspace.

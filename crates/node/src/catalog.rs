@@ -181,10 +181,8 @@ impl Catalog {
                 }
             }
             Change::Drop { name } => self.drop_keyspace(&name),
-            Change::Dropped { name, epoch } => {
-                self.forget_keyspace(&name, epoch);
-                Changed::Decided
-            }
+            Change::DropWithout { name, lost } => self.drop_without(&name, &lost),
+            Change::Dropped { name, epoch } => self.forget_keyspace(&name, epoch),
             Change::Alter { name, contract } => self.alter(&name, &contract, None),
             Change::AlterWithout { name, contract, silent }
             | Change::AlterAt { name, contract, silent, .. } => {

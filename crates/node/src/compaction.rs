@@ -52,7 +52,13 @@ impl Node {
         let lags = 2 * group.queue.bytes() as u64 > group.raft.log_bytes() as u64 + group.redone
             && !planted.is(Mutant::SnapshotUnapplied);
         let is_due = outweighs && !lags && group.machine.applied() > group.raft.mark().index;
-        if is_due && (is_overdue || !group.line.is_reserved(now.mono)) && self.may_freeze(id) {
+        let nurses = || {
+            group.raft.has_convalescent()
+                && !self.on_disk.contains(&id) // There the spool keeps what it lacks.
+                && !planted.is(Mutant::CompactBehindTransfer)
+        };
+        let waits = || !is_overdue && (group.line.is_reserved(now.mono) || nurses());
+        if is_due && !waits() && self.may_freeze(id) {
             self.write_snapshot(id, out);
         }
         self.unpin(now, out);
@@ -202,7 +208,7 @@ impl Node {
     }
 
     /// Bytes of the entries that a group has not applied, if they fit into one record.
-    fn to_carry(&self, id: GroupId) -> Option<u64> {
+    pub(crate) fn to_carry(&self, id: GroupId) -> Option<u64> {
         let group = &self.groups[&id];
         let open = group.raft.entries().filter(|entry| entry.index > group.machine.applied());
         let bytes = open.map(|entry| entry.bytes() as u64).sum();

@@ -38,6 +38,7 @@
 //! | 19 | entries of the fourth |
 //! | 20 | nodes tell each other that their disks are short of room |
 //! | 21 | and how much those could hold |
+//! | 22 | a keyspace is dropped without nodes that are lost; N is counted anew after a merge |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -52,7 +53,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 21;
+pub const LEVEL: u16 = 22;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -194,6 +195,10 @@ pub(crate) const TIME: u16 = 18;
 pub(crate) const SHORTAGE: u16 = 20;
 /// And how much it could hold.
 pub(crate) const CAPACITY: u16 = 21;
+/// And drops that do not wait for nodes that are lost.
+pub(crate) const DROP_WITHOUT: (u16, &str) = (22, "KEYSPACE DROP WITHOUT");
+/// And an N that is counted anew after a merge.
+pub(crate) const RECOUNT: u16 = 22;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

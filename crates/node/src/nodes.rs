@@ -255,7 +255,8 @@ impl Node {
         if let Some(node) = catalog.register().leaving().find(empty) {
             return Some(Change::Nodes(NodeChange::Strike { node }));
         }
-        let rests = !catalog.is_busy(&|_| true);
+        // Nothing is planned for a keyspace while its keys change hands.
+        let rests = !catalog.is_busy(&|_| true) && catalog.reshards().next().is_none();
         // Not while it waits for a node: a newcomer may be known before it is heard.
         let is_even = || catalog.next_move(&|_| true, &room).is_none();
         let over = rests && catalog.register().is_balancing() && is_even();

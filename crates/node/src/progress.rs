@@ -91,7 +91,9 @@ impl Node {
         for (_, partition) in self.catalog().partitions() {
             let Some(bytes) = self.bytes_of(partition) else { continue };
             held.bytes += bytes;
+            let view = self.groups.get(&partition.group).and_then(|it| it.view.as_ref());
             if partition.move_underway().is_some()
+                || view.is_some_and(|it| matches!(it.purpose, Purpose::Send { .. }))
                 || partition.members.len() < self.cluster.nodes.len()
             {
                 held.each.insert(partition.group, bytes);

@@ -313,7 +313,9 @@ impl Operation {
         let names = |keys: &[Bytes]| keys.iter().map(|key| EACH + key.len()).sum::<usize>();
         let items = match self {
             Operation::Batch(items) => items,
-            Operation::TakeIn { chunk, .. } => return AROUND + chunk.len(),
+            Operation::TakeIn { chunk, .. } | Operation::Load(Load::Chunk { bytes: chunk, .. }) => {
+                return AROUND + chunk.len();
+            }
             Operation::Renew { chunk, gone, .. } => return AROUND + chunk.len() + names(gone),
             Operation::Discard { keys, .. } => return AROUND + names(keys),
             _ => return AROUND,

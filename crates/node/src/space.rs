@@ -5,7 +5,8 @@
 //!
 //! 1. cleans: when little more is free than its states take, whoever needs the oldest segment moves on (`vacate`), as
 //!    in a log-structured file system (Rosenblum and Ousterhout, section 3.3);
-//! 2. begins no snapshot that would not fit, and gives up one that no longer does;
+//! 2. begins no snapshot that would not fit, and gives up one that no longer does; and a copy that is sent or received
+//!    for so long that cleaning could not go on after it;
 //! 3. tells all others when it is [short](Shortage) all the same, and how much it could hold, so that no more is
 //!    moved to it ([`Room`]).
 //!
@@ -16,11 +17,12 @@
 use crate::api::Event;
 use crate::catalog::{CATALOG_GROUP, Room};
 use crate::message::{Content, GroupId};
+use crate::snapshot::Purpose;
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Spec;
 use protocol::Effects;
-use stdx::{Duration, Instant, NodeId, Now, Position};
+use stdx::{Duration, Instant, Mutant, NodeId, Now, Position};
 use storage::Space;
 use wire::resp::Reply;
 use wire::wire_enum;
@@ -121,6 +123,7 @@ impl Node {
         let has_settled =
             now.mono.since(*self.disks.since.get_or_insert(now.mono)) > self.leaders_interval() * 2;
         if has_settled && !self.is_ample(space) {
+            self.end_long_copies(now, space, out);
             self.clean(now, space, out);
         }
         let me = self.identity.node;
@@ -212,6 +215,57 @@ impl Node {
         }
     }
 
+    /// A group cannot move on while it is copied, and so keeps all that any group logs meanwhile. That ends just before
+    /// the states would no longer fit, and only if it frees something: a move off a full disk must get to its end.
+    fn end_long_copies(&mut self, now: Now, space: Space, out: &mut Effects<Node>) {
+        if self.config.planted.is(Mutant::CopyPinsLog) {
+            return;
+        }
+        let is_copied =
+            |it: &crate::Group| it.staging.is_some() || it.view.is_some() && !it.is_writing();
+        let copied = self
+            .groups()
+            .filter(|(id, it)| is_copied(it) && !it.is_quarantined() && !self.halted(*id));
+        // Entries that are not applied are written anew as well: after a start, those since the last note.
+        let copied: Vec<_> = copied.filter_map(|(id, _)| Some((id, self.to_carry(id)?))).collect();
+        let carried: u64 = copied.iter().map(|(_, bytes)| bytes).sum();
+        let (states, with_slack) = self.states();
+        for (id, own) in copied {
+            let group = &self.groups[&id];
+            let told = self.catalog().partition(id).and_then(|it| self.bytes_told(it));
+            let size = told.unwrap_or(group.machine.bytes() + own);
+            // The end of one that is received frees the log as well.
+            let (staged, to_end) = group
+                .staging
+                .as_ref()
+                .map_or((0, u64::MAX), |it| (it.bytes, it.forecast(size, self.logged)));
+            let is_last_chance = space.free < to_end.min(states + carried) + space.reserve / 4 * 3;
+            let frees = Some(group.oldest_record()) < space.oldest_end
+                && self.logged - group.kept.logged
+                    > with_slack + carried + staged + space.reserve / 4;
+            if is_last_chance && frees && self.fits_beside(id, own) {
+                self.end_copy(now, id, out);
+            }
+        }
+    }
+
+    /// The group moves on instead. A transfer begins anew after that; a backup fails.
+    fn end_copy(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let group = self.groups.get_mut(&id).expect("just seen");
+        if let Some(Purpose::Send { to, .. }) = group.view.as_ref().map(|view| view.purpose) {
+            group.raft.abandon_transfer(to);
+        }
+        group.raft.abandon_incoming();
+        group.is_shedding = true;
+        self.sweep.unstage(group.staging.take());
+        Node::event(out, Event::CopyEnded { keyspace: group.info.keyspace.name.clone() });
+        self.end_view(id);
+        self.disks.writes += 1; // The other groups have something to clean up after.
+        if self.can_move_on(id) {
+            self.move_on(now, id, out);
+        }
+    }
+
     fn clean(&mut self, now: Now, space: Space, out: &mut Effects<Node>) {
         let (states, with_slack) = self.states();
         let must = space.free < 2 * space.reserve + with_slack && space.live > with_slack;
@@ -230,7 +284,11 @@ impl Node {
 
     /// Whether the disk has room for a snapshot of the group. A small one may take of the last: it frees much.
     pub(crate) fn fits(&self, id: GroupId) -> bool {
-        let bytes = self.groups[&id].machine.bytes();
+        self.fits_beside(id, 0)
+    }
+
+    fn fits_beside(&self, id: GroupId, others: u64) -> bool {
+        let bytes = self.groups[&id].machine.bytes() + others;
         self.disks.own.is_none_or(|space| {
             self.is_ample(space) || {
                 let owed = self.owed(None) + bytes;

@@ -18,7 +18,9 @@ pub(crate) struct Staging {
     pub(crate) loading: Loading,
     /// Where its first chunk stands.
     pub(crate) first: Position,
-    bytes: u64,
+    pub(crate) bytes: u64,
+    /// How much this node had logged before; 0 if that was in its last life.
+    logged: u64,
 }
 
 /// A state that is built from the chunks of a snapshot, each verified before it is used.
@@ -38,7 +40,7 @@ impl Staging {
         planted: Planted,
     ) -> Result<Staging, Broken> {
         let loading = Loading::begin(place, bytes, db, planted)?;
-        Ok(Staging { loading, first, bytes: bytes.len() as u64 })
+        Ok(Staging { loading, first, bytes: bytes.len() as u64, logged: 0 })
     }
 
     /// Adds the next chunk.
@@ -50,6 +52,14 @@ impl Staging {
     /// Up to which index it is, and how many chunks are here.
     pub(crate) fn reached(&self) -> (u64, u64) {
         (self.loading.index, self.loading.chunks.next())
+    }
+
+    /// How much more this node will have `logged` by its end, if all goes on as so far. Once it is beyond the `size`
+    /// that was expected, it is taken to go as far beyond again.
+    pub(crate) fn forecast(&self, size: u64, logged: u64) -> u64 {
+        let has = self.loading.machine.bytes();
+        let rest = u128::from(size.abs_diff(has)) * u128::from(logged - self.logged);
+        u64::try_from(rest / u128::from(has.max(1))).unwrap_or(u64::MAX)
     }
 
     /// The state so far.
@@ -109,7 +119,8 @@ impl Node {
         }
         let loaded = if seq == 0 {
             let begun = Staging::begin((id, mark.index), (at, &bytes), db, planted);
-            begun.map(|staging| self.sweep.unstage(group.staging.replace(Box::new(staging))))
+            let begun = begun.map(|it| Box::new(Staging { logged: self.logged, ..it }));
+            begun.map(|staging| self.sweep.unstage(group.staging.replace(staging)))
         } else {
             match &mut group.staging {
                 Some(staging) if staging.loading.index == mark.index => staging.add(&bytes),

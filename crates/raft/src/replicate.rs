@@ -140,6 +140,7 @@ impl Raft {
         let over = progress.acknowledged(matched, reach, now);
         progress.end_round(before, last, now, patience);
         if let Some(transfer) = over {
+            progress.has_installed = true;
             // Early: only lets the host free memory.
             out.output_early(Output::TransferOver { to: from, transfer });
         }

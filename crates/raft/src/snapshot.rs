@@ -68,6 +68,27 @@ impl Raft {
         }
     }
 
+    /// The host has dropped what it had staged: the next chunk is answered so that the leader starts over.
+    pub fn abandon_incoming(&mut self) {
+        self.staged = None;
+        if let Role::Follower { incoming, .. } = &mut self.role {
+            *incoming = None;
+        }
+    }
+
+    /// Whether a follower still takes what was written during its snapshot, and more of it than a compaction would
+    /// leave: it would need the next snapshot at once. Entries are taken for equally long.
+    pub fn has_convalescent(&self) -> bool {
+        let (base, last) = (self.base().index, self.log.last().index);
+        let each = self.log.bytes_in_memory() as u64 / (last - base).max(1);
+        let kept = self.config.keep_bytes.min(self.old.owed) as u64;
+        self.leads().into_iter().flat_map(|leader| leader.followers.values()).any(|it| {
+            assert!(it.matched <= last, "a follower has more than its leader");
+            let takes = matches!(it.flow, Flow::Replicate { .. }) && it.matched >= base;
+            it.has_installed && takes && (last - it.matched) * each > kept
+        })
+    }
+
     pub(crate) fn progress_mut(&mut self, to: NodeId) -> Option<&mut Progress> {
         Some(self.leader_mut().ok()?.followers.get_mut(&to)?)
     }
@@ -127,6 +148,9 @@ impl Raft {
             return Err(Ignored::Malformed);
         }
         self.log.compact(mark.clone());
+        if let Ok(leader) = self.leader_mut() {
+            leader.followers.values_mut().for_each(|it| it.has_installed = false);
+        }
         self.save_mark(mark, true, out);
         Ok(())
     }

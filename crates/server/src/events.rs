@@ -46,6 +46,7 @@ pub(crate) fn report(event: Event) {
             logged,
             "writes outran a snapshot, it begins anew; if that goes on, raise `transfer-rate` or `snapshot-bytes`"
         ),
+        Event::CopyEnded { keyspace } => copy_ended(&keyspace),
         Event::Unspooled { keyspace, bytes } => {
             warn!(
                 keyspace,
@@ -79,6 +80,14 @@ fn led(keyspace: &str, term: u64, leader: Option<NodeId>) {
         Some(leader) => info!(keyspace, term, %leader, "leader"),
         None => info!(keyspace, term, "no leader known"),
     }
+}
+
+fn copy_ended(keyspace: &str) {
+    warn!(
+        keyspace,
+        "no disk space for what is written during a transfer or backup, which is given up; if that goes on, raise \
+         `transfer-rate` or add space"
+    );
 }
 
 fn space(shortage: Shortage, free: u64, wanted: u64) {

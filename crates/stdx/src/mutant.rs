@@ -337,6 +337,10 @@ pub enum Mutant {
     ChangeBeforeStored,
     /// node: the view of a transfer that was begun anew stays frozen when the new one ends.
     KeepEarlierView,
+    /// node: a copy that is sent or received keeps the log of all groups, until the disk is full.
+    CopyPinsLog,
+    /// node: a leader compacts its log right behind a snapshot that it has sent.
+    CompactBehindTransfer,
     /// node: what was logged during a snapshot counts towards the next, and nobody stands in line for a view.
     HogView,
     /// node: a request whose deadline passes is never answered.

@@ -190,6 +190,7 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::NoMajority { keyspace, index } => {
             format!("finds no majority that agrees on {keyspace} at {index}")
         }
+        Event::CopyEnded { keyspace } => format!("has no room to go on copying {keyspace}"),
         Event::Unspooled { keyspace, .. } => format!("gives up the spool of {keyspace}"),
         Event::Outrun { keyspace, .. } => format!("gives up sending a snapshot of {keyspace}"),
         Event::WitnessFull { keyspace, .. } => format!("has no room for the log of {keyspace}"),

@@ -101,6 +101,7 @@ impl Run<'_> {
             | Told::Space { .. }
             | Told::SlowListener { .. }
             | Told::Outrun { .. }
+            | Told::CopyEnded { .. }
             | Told::Unspooled { .. }
             | Told::WitnessFull { .. } => {}
         }

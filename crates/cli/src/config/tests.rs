@@ -133,11 +133,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "\"\"",
             "node.toml:8: `requirepass`: expected a password; leave the key out to have none",
         ),
-        (
-            "\"secret\"",
-            "7",
-            "node.toml:8: `requirepass`: invalid type: integer `7`, expected a string",
-        ),
+        ("\"secret\"", "7", "node.toml:8: `requirepass`: expected a password in quotes"),
         (
             "node = 1",
             "node = 0",

@@ -4,9 +4,13 @@
 //! then each group is closed, so that gateways which do not know yet are refused; only then the name is free again. So
 //! nothing is acknowledged in a keyspace that is gone, and nobody reads from it. One over quorums has nobody who could
 //! refuse for all: a node that is cut off goes on with it until it hears.
+//!
+//! A group whose majority is on dead nodes cannot close, and nobody but an operator can know that they are dead. On
+//! that word their replicas count as damaged, and the drop ends as that of any damaged partition (`crate::repair`).
 
 use super::{Catalog, Changed, Keyspace, Partition};
 use crate::contract::{Contract, Replication};
+use crate::quorum::is_leaderless;
 use alloc::string::String;
 use alloc::vec::Vec;
 use placement::Spread;
@@ -78,21 +82,52 @@ impl Catalog {
         if let Err(why) = self.at_rest_but(name, may_never_end) {
             return Changed::Refused(why);
         }
-        self.epoch += 1;
-        let keyspace = self.keyspaces.get_mut(name).expect("at rest");
-        (keyspace.active, keyspace.epoch) = (false, self.epoch);
-        self.dropping.insert(name.into());
-        Changed::Announced(self.epoch)
+        Changed::Announced(self.begin_drop(name))
     }
 
-    /// All its groups are closed: it is gone.
-    pub(super) fn forget_keyspace(&mut self, name: &str, epoch: u64) {
-        let announced = self.get(name).is_some_and(|keyspace| keyspace.epoch == epoch);
-        if !announced || !self.dropping.remove(name) {
-            return; // Done before, or it is a later one.
+    /// The epoch from which on it serves nobody.
+    fn begin_drop(&mut self, name: &str) -> u64 {
+        let keyspace = self.keyspaces.get_mut(name).expect("just seen");
+        if self.dropping.insert(name.into()) {
+            self.epoch += 1;
+            (keyspace.active, keyspace.epoch) = (false, self.epoch);
         }
-        self.remove(name);
-        self.epoch += 1;
+        keyspace.epoch
+    }
+
+    /// Announces the end of a keyspace, or helps one that waits. Moves and handovers are not waited for: they may need
+    /// the nodes that are lost.
+    pub(super) fn drop_without(&mut self, name: &str, lost: &[NodeId]) -> Changed {
+        let may_go = |it: &&Keyspace| name != "default" && (it.active || self.is_dropping(name));
+        let Some(keyspace) = self.get(name).filter(may_go) else {
+            return self.drop_keyspace(name); // Refused as ever.
+        };
+        let places = keyspace.partitions.iter().flat_map(|it| &it.members);
+        let replicas: Vec<_> = places.filter(|it| lost.contains(&it.1)).map(|it| it.0).collect();
+        if replicas.is_empty() {
+            return Changed::Refused(format!(
+                "keyspace {name} has no replica on a node that is named"
+            ));
+        }
+        let has_logs = !is_leaderless(keyspace.contract.replication);
+        let epoch = self.begin_drop(name);
+        if has_logs {
+            self.note_damaged(&replicas);
+        } else {
+            // Nothing is to be closed, and the end of a move would give it another epoch.
+            self.forget_keyspace(name, epoch);
+        }
+        Changed::Announced(epoch)
+    }
+
+    /// All its groups are closed: it is gone. Unless it was before, or this is a later one.
+    pub(super) fn forget_keyspace(&mut self, name: &str, epoch: u64) -> Changed {
+        let announced = self.get(name).is_some_and(|keyspace| keyspace.epoch == epoch);
+        if announced && self.dropping.remove(name) {
+            self.remove(name);
+            self.epoch += 1;
+        }
+        Changed::Decided
     }
 
     /// Changes what may change of a contract: how reads are confirmed, where leaders live, and how many replicas there
@@ -147,6 +182,9 @@ impl Catalog {
         keyspace.epoch = self.epoch;
         keyspace.contract = Contract { reads, zone, ..current };
         planned.iter().for_each(|(partition, to)| self.begin_move(partition, to));
+        if self.level >= crate::level::RECOUNT {
+            self.count_replicas(name);
+        }
         Changed::Decided
     }
 

@@ -116,7 +116,10 @@ impl Catalog {
             nodes: self.register.clone(),
             users: self.users.clone(),
             numbers: uneven.collect(),
-            reshards: self.reshards().map(|(it, way)| (it.name.clone(), way.clone())).collect(),
+            reshards: self
+                .iter()
+                .filter_map(|it| Some((it.name.clone(), it.reshard.clone()?)))
+                .collect(),
         }
     }
 

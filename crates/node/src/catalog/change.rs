@@ -107,6 +107,13 @@ pub enum Change {
         /// Its name.
         name: String,
     },
+    /// As `Drop`, whatever is under way, by an operator who vouches that some nodes will never serve it again.
+    DropWithout {
+        /// Its name.
+        name: String,
+        /// The nodes.
+        lost: Vec<NodeId>,
+    },
     /// All its groups are closed: forget it.
     Dropped {
         /// Its name.
@@ -217,6 +224,7 @@ wire_enum!(Change, version 1 {
     45 => CopyAnew { name, epoch },
     46 => AlterWithout { name, contract, silent },
     47 => AlterAt { name, before, contract, silent },
+    48 => DropWithout { name, lost },
     50 => Nodes(change),
     60 => Users { users },
     61 => Amend { name, before, user },

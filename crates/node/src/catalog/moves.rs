@@ -304,7 +304,7 @@ impl Catalog {
     }
 
     /// The contract promises as many replicas as every partition has.
-    fn count_replicas(&mut self, name: &str) {
+    pub(super) fn count_replicas(&mut self, name: &str) {
         let keyspace = name.split('/').next().and_then(|name| self.keyspaces.get_mut(name));
         let Some(keyspace) = keyspace else { return };
         let fewest = keyspace.partitions.iter().map(|it| it.serving().len()).min();

@@ -34,8 +34,8 @@ impl Partition {
         ))
     }
 
-    /// Whether its move waits for a replica that is silent or damaged: one that it goes to or, where nobody leads,
-    /// there is a witness or something is damaged, any that it needs.
+    /// Whether its move waits for a replica that is silent or damaged: one that it goes to, one that stays and is
+    /// needed only afterwards or, where nobody leads, there is a witness or something is damaged, any that it needs.
     pub(super) fn is_stalled(&self, keyspace: &Keyspace, register: &Nodes, up: Able<'_>) -> bool {
         let Some(it) = self.move_underway().filter(|it| it.stage == Stage::Underway) else {
             return false;
@@ -47,8 +47,11 @@ impl Partition {
             && self.damaged.is_empty();
         // Voters do not change before their witness has caught up.
         let mut witness = it.to.iter().filter(|(replica, _)| contract.is_witness(*replica));
+        let agree =
+            |side: &[_]| self.enough((&nodes(side), side), majority(side.len()), up).is_ok();
         new.any(|place| !up(place.1) || self.damaged.contains(place))
             || witness.any(|place| self.damaged.contains(place))
+            || is_plain && agree(&it.from) && !agree(&it.to)
             || !is_plain && Planned::of(self, it).preflight((keyspace, self), register, up).is_err()
     }
 }

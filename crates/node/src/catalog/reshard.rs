@@ -235,7 +235,13 @@ impl Keyspace {
 impl Catalog {
     /// Keyspaces whose keys are being handed over.
     pub fn reshards(&self) -> impl Iterator<Item = (&Keyspace, &Reshard)> {
-        self.iter().filter_map(|keyspace| Some((keyspace, keyspace.reshard.as_ref()?)))
+        self.iter().filter(|it| it.active).filter_map(|it| Some((it, it.reshard.as_ref()?)))
+    }
+
+    /// A handover that may go on. That of a keyspace that is dropped stands still: it would change the epoch by which
+    /// the drop is known.
+    fn handing_over(&mut self, name: &str) -> Option<&mut Reshard> {
+        self.keyspaces.get_mut(name).filter(|it| it.active)?.reshard.as_mut()
     }
 
     /// Whether a split is being given up: the new group has served nobody, and goes with all that it has.
@@ -354,7 +360,7 @@ impl Catalog {
 
     fn give_up(&mut self, name: &str) -> Changed {
         let epoch = self.epoch + 1;
-        let underway = self.keyspaces.get_mut(name).and_then(|it| it.reshard.as_mut());
+        let underway = self.handing_over(name);
         let Some(it) = underway.filter(|it| !matches!(it.stage, Handover::Clearing(_))) else {
             return Changed::Refused(format!("no keys of keyspace {name} are being handed over"));
         };
@@ -365,21 +371,24 @@ impl Catalog {
 
     /// Somebody else begins to copy: from now on, what an earlier one still sends is of an earlier epoch.
     pub(super) fn copy_anew(&mut self, name: &str, epoch: u64) -> Changed {
-        let underway = self.keyspaces.get_mut(name).and_then(|it| it.reshard.as_mut());
+        let anew = self.epoch + 1;
+        let underway = self.handing_over(name);
         let begun = |it: &&mut Reshard| {
             let to_copy =
                 !matches!(it.stage, Handover::Clearing(_) | Handover::Between { after: 0 });
             it.epoch == epoch && to_copy
         };
         let Some(it) = underway.filter(begun) else { return Changed::Decided };
-        self.epoch += 1;
-        (it.epoch, it.stage) = (self.epoch, Handover::Ahead);
+        (it.epoch, it.stage) = (anew, Handover::Ahead);
+        self.epoch = anew;
         Changed::Announced(self.epoch)
     }
 
     /// The stage that `epoch` began is over: the keys are where they shall be; or nobody else has them any more.
     pub(super) fn end_stage(&mut self, name: &str, epoch: u64) -> Changed {
-        self.go_on(name, epoch);
+        if self.handing_over(name).is_some() {
+            self.go_on(name, epoch);
+        }
         Changed::Decided
     }
 
@@ -398,6 +407,9 @@ impl Catalog {
         if matches!(it.stage, Handover::Clearing(_)) {
             for gone in keyspace.partitions.split_off(count) {
                 self.groups.remove(&gone.group);
+            }
+            if self.level >= crate::level::RECOUNT {
+                self.count_replicas(name);
             }
             return self.renumber(name);
         }

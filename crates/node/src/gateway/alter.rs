@@ -10,11 +10,11 @@ use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
 use protocol::Effects;
-use stdx::Now;
+use stdx::{NodeId, Now};
 use wire::resp::{Args, Reply};
 
 impl Node {
-    /// DROP name: answered once nobody can read or write there any more.
+    /// DROP name [WITHOUT node[,node ...]]: answered once nobody can read or write there any more.
     pub(super) fn drop_keyspace(
         &mut self,
         now: Now,
@@ -22,15 +22,33 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if let Some(early) = self.too_early(Some(crate::level::DROP)) {
+        let is_forced = args.len() > 3;
+        let needed = if is_forced { crate::level::DROP_WITHOUT } else { crate::level::DROP };
+        if let Some(early) = self.too_early(Some(needed)) {
             return self.refresh_or(now, id, args, early, out);
         }
         let name = text(args.get(2));
-        let change = Change::Drop { name: name.clone() };
+        let change = match is_forced {
+            true => Change::DropWithout { name: name.clone(), lost: self.lost_nodes(now, &args)? },
+            false => Change::Drop { name: name.clone() },
+        };
         self.wait(now, id, What::Drop { name }, vec![args]);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
+    }
+
+    /// Those after WITHOUT, unless this node knows better, or nothing.
+    fn lost_nodes(&self, now: Now, args: &Args) -> Result<Vec<NodeId>, Reply> {
+        let lost = |node: NodeId| match self.cluster.nodes.get(node) {
+            None if self.cluster.nodes.is_gone(node) => Ok(node),
+            None => Err(Reply::err(format!("ERR no node {node} in this cluster"))),
+            Some(_) if node == self.identity.node || self.answers(now, node) => Err(Reply::err(
+                format!("ERR node {node} is up: name only nodes that are lost for good"),
+            )),
+            Some(_) => Ok(node),
+        };
+        super::moving::named_nodes(args, 4..args.len())?.into_iter().map(lost).collect()
     }
 
     /// The catalog has answered by an epoch, and what follows it is waited for here.
@@ -80,6 +98,17 @@ impl Node {
             args.iter().take(args.len() - usize::from(preview)).skip(3).collect();
         let contract = contract::alter(&keyspace.contract, &words, self.holders())
             .map_err(|error| Reply::err(format!("ERR {error}")))?;
+        let n = keyspace.contract.replication.replicas();
+        if let Some(wider) = keyspace.partitions.iter().find(|it| it.serving().len() > n.into())
+            && contract.replication == keyspace.contract.replication
+            && words.iter().any(|word| word.eq_ignore_ascii_case(b"replication"))
+        {
+            // The catalog cannot tell this from a change that leaves N alone.
+            return Err(Reply::err(format!(
+                "ERR keyspace {name} has N={n} already, but {} has more replicas: KEYSPACE MOVE gives it fewer",
+                wider.name
+            )));
+        }
         let change = if self.level >= crate::level::RESIZE {
             let others =
                 self.catalog().nodes().iter().copied().filter(|it| *it != self.identity.node);
@@ -114,7 +143,10 @@ impl Node {
         let altered = |(keyspace, partition): (&crate::Keyspace, &crate::Partition)| {
             let known = &self.groups.get(&partition.group)?.info.keyspace;
             // An older catalog, after a start, has nothing to say.
-            let newer = keyspace.epoch > known.epoch && keyspace.active;
+            let is_renamed = keyspace.epoch == known.epoch
+                && keyspace.reshard.is_none()
+                && partition.name != known.name;
+            let newer = (keyspace.epoch > known.epoch || is_renamed) && keyspace.active;
             newer.then(|| (partition.group, keyspace.served(partition)))
         };
         let altered: Vec<_> = self.catalog().partitions().filter_map(altered).collect();
@@ -159,7 +191,7 @@ impl Node {
         const ENDED: &str = "UNKNOWN outcome: the partition has ended while this waited";
         // That of a declaration or split has none either, and nobody waits for it: its driver begins anew.
         let declaring = self.gateway.ops.iter().filter(|(_, op)| {
-            matches!(op.owner, Owner::Declaration(_) | Owner::Reshard(_))
+            matches!(op.owner, Owner::Declaration(_) | Owner::Reshard(_) | Owner::Nobody)
                 && self.catalog().is_past(op.group)
         });
         for number in declaring.map(|(number, _)| *number).collect::<Vec<_>>() {
@@ -175,5 +207,11 @@ impl Node {
         for (number, outcome) in lost {
             self.resolve(now, number, outcome, out);
         }
+        let mut waits = core::mem::take(&mut self.gateway.waits);
+        waits.forget_groups(|group| self.catalog().is_past(group));
+        self.gateway.waits = waits;
+        let mut hints = core::mem::take(&mut self.hints);
+        hints.retain(|group, _| !self.catalog().is_past(*group));
+        self.hints = hints;
     }
 }

@@ -41,6 +41,11 @@ impl Waits {
         }
     }
 
+    /// Groups that are no more need hear nothing.
+    pub(super) fn forget_groups(&mut self, is_past: impl Fn(GroupId) -> bool) {
+        self.over.retain(|group, _| !is_past(*group));
+    }
+
     /// Some of what a group has to hear: the request that says it is sent until it is answered.
     fn take(&mut self, group: GroupId) -> Vec<u64> {
         let Some(all) = self.over.get_mut(&group) else { return Vec::new() };
@@ -122,7 +127,18 @@ impl Node {
         let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
         conn.ended = true;
         let mut asked = conn.busy.iter().flat_map(|busy| &busy.parts).filter_map(|part| part.op);
-        if asked.any(|number| self.gateway.ops.get(&number).is_some_and(|op| op.waits)) {
+        if let Some(number) = asked.find(|it| self.gateway.ops.get(it).is_some_and(|op| op.waits)) {
+            self.hang_up_if_ended(number, out);
+        }
+        self.lose_patience(id);
+    }
+
+    /// Gives up a request that may wait, with its connection, if that says no more.
+    pub(super) fn hang_up_if_ended(&mut self, number: u64, out: &mut Effects<Node>) {
+        if let Some(&Op { owner: Owner::Conn(id, _), operation: Operation::Wait { .. }, .. }) =
+            self.gateway.ops.get(&number)
+            && self.gateway.conns.get(&id).is_some_and(|conn| conn.ended)
+        {
             out.output_early(Output::Close { conn: id, flush: true }); // It promises nothing.
             self.closed(id, out);
         }

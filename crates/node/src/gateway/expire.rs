@@ -7,11 +7,15 @@ use crate::quorum::Fate;
 use crate::state::{Node, Timer};
 use data::Run;
 use protocol::Effects;
-use stdx::{Mutant, Now};
+use stdx::{Duration, Mutant, Now};
 use wire::resp::{Args, Reply};
 
 const TAKES_LONG: &str =
     "replicas answer, but the request takes longer than it may (ATOLL WITH DEADLINE)";
+
+/// The time for a request of a client that says no more. It may still read, as `nc -N` does. More likely it has given
+/// up and writes through a new connection, and what waits behind this request must not be done over that.
+const LAST_WORDS: Duration = Duration::from_secs(1);
 
 /// Whether a command only shows what the catalog holds.
 fn shows(args: &Args) -> bool {
@@ -46,12 +50,24 @@ impl Node {
         }
     }
 
+    /// A connection has ended: what it waits for gets less time, unless it has chosen one. In a pause it gets none.
+    pub(super) fn lose_patience(&mut self, id: ConnId) {
+        let Some(conn) = self.gateway.conns.get_mut(&id) else { return };
+        let Some(busy) = &mut conn.busy else { return self.gateway.ready.push_back(id) };
+        self.gateway.deadlines.remove(&(busy.deadline, id));
+        busy.deadline = busy.deadline.min(busy.since + conn.timeout.unwrap_or(LAST_WORDS));
+        self.gateway.deadlines.insert((busy.deadline, id));
+        self.arm_deadlines();
+    }
+
     /// Requests whose deadline has passed are answered with what is known about them.
     pub(crate) fn deadlines(&mut self, now: Now, out: &mut Effects<Node>) {
         while let Some((at, id)) = self.gateway.deadlines.first().copied() {
             if at > now.mono {
                 break;
             }
+            let conn = self.conn(id);
+            conn.closing |= conn.ended;
             if self.expire_batches(now, id) {
                 self.complete(now, id, out);
             } else {
@@ -110,7 +126,10 @@ impl Node {
         if self.config.planted.is(Mutant::ExpireSilently) {
             return;
         }
-        if matches!(busy.what, What::Refresh) && busy.commands.iter().all(shows) {
+        if matches!(busy.what, What::Refresh)
+            && busy.commands.iter().all(shows)
+            && !self.conn(id).closing
+        {
             // Nobody can say what is new. Who looks for the cause needs what this node knows, now more than ever.
             let conn = self.conn(id);
             conn.fresh = true;
@@ -126,9 +145,10 @@ impl Node {
             }
             // A declaration asks others for keys that it would hide: one of them keeps it waiting.
             (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
-            (What::Gone { name, .. }, _) => {
-                format!("keyspace {name} is gone once a majority of each partition has closed it")
-            }
+            (What::Gone { name, .. }, _) => format!(
+                "keyspace {name} is gone once a majority of each partition has closed it; if nodes are lost for \
+                 good, drop it WITHOUT them"
+            ),
             _ => self.no_quorum(now, group),
         };
         let atomic = matches!(busy.what, What::Exec { .. });

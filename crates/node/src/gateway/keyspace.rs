@@ -75,7 +75,7 @@ impl Node {
         if args.is(1, "leader") && args.is(3, "to") && args.len() == 5 {
             return self.choose_leader(now, id, args, out);
         }
-        if args.is(1, "drop") && args.len() == 3 {
+        if args.is(1, "drop") && (args.len() == 3 || args.is(3, "without") && args.len() > 4) {
             return self.drop_keyspace(now, id, args, out);
         }
         if (args.is(1, "split") || args.is(1, "merge") || args.is(1, "place")) && args.len() >= 4 {
@@ -94,7 +94,8 @@ impl Node {
         let explains = args.is(1, "explain") && matches!(args.len(), 3 | 4);
         if !lists && !shows && !explains {
             return Err(Reply::err(format!(
-                "ERR usage: {} CREATE name [clause ...] | ALTER name clause ... [DRYRUN] | DROP name | \
+                "ERR usage: {} CREATE name [clause ...] | ALTER name clause ... [DRYRUN] | \
+                 DROP name [WITHOUT node[,node ...]] | \
                  MOVE name TO node[,node ...] [DRYRUN] | MOVE name CANCEL | SPLIT name AT key | MERGE name AT key | \
                  PLACE name prefix=partition | LEADER name TO node | TOP | LIST | SHOW name | \
                  EXPLAIN name [node,node|node ...]",

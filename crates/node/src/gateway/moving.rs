@@ -86,7 +86,7 @@ impl Node {
     }
 }
 
-/// What MOVE asks for, and whether only to know what would follow. The nodes may be several words, too.
+/// What MOVE asks for, and whether only to know what would follow.
 fn moved(args: &Args) -> Result<(Change, bool), Reply> {
     let name = text(args.get(2));
     if args.is(3, "cancel") && args.len() == 4 {
@@ -98,9 +98,13 @@ fn moved(args: &Args) -> Result<(Change, bool), Reply> {
         let usage = "ERR usage: KEYSPACE MOVE name TO node[,node ...] [DRYRUN] | MOVE name CANCEL";
         return Err(Reply::err(usage));
     }
-    let words: Vec<String> = nodes.map(|at| text(args.get(at))).collect();
-    let nodes = words.join(",").split(',').map(node).collect::<Result<Vec<NodeId>, Reply>>()?;
-    Ok((Change::Move { name, nodes }, preview))
+    Ok((Change::Move { name, nodes: named_nodes(args, nodes)? }, preview))
+}
+
+/// `1,2,4`, in one word or several.
+pub(super) fn named_nodes(args: &Args, at: core::ops::Range<usize>) -> Result<Vec<NodeId>, Reply> {
+    let words: Vec<String> = at.map(|at| text(args.get(at))).collect();
+    words.join(",").split(',').map(node).collect()
 }
 
 fn node(word: &str) -> Result<NodeId, Reply> {

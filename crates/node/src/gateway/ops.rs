@@ -170,6 +170,12 @@ impl Node {
         self.send_to(now, number, leader, out);
     }
 
+    /// At a retry, or to a new leader. Not a wait whose client has gone meanwhile: it would take the next push along.
+    fn submit_late(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
+        self.hang_up_if_ended(number, out);
+        self.submit(now, number, out);
+    }
+
     /// Sends the writes that were held behind one that was given up.
     pub(crate) fn submit_freed(&mut self, now: Now, out: &mut Effects<Node>) {
         while let Some(number) = self.gateway.writes.freed.pop_front() {
@@ -251,7 +257,7 @@ impl Node {
             .map(|(number, _)| *number)
             .collect();
         for number in numbers {
-            self.submit(now, number, out);
+            self.submit_late(now, number, out);
         }
     }
 
@@ -292,7 +298,7 @@ impl Node {
                     self.drive(now, id, protocol::Input::Request(raft::Request::Unanswered), out);
                 }
             }
-            self.submit(now, number, out);
+            self.submit_late(now, number, out);
         }
         let next = self.gateway.ops.values().map(Op::patience).min();
         let next = next.map(|patience| now.mono + patience / 2);
@@ -360,12 +366,7 @@ impl Node {
         let answered = self.gateway.take_answered(now, number, outcome);
         let Some((op, outcome)) = answered else {
             // Before, or given up; or it waits.
-            if let Some(Owner::Conn(conn, _)) =
-                self.gateway.ops.get(&number).map(|op| op.owner.clone())
-                && self.gateway.conns.get(&conn).is_some_and(|conn| conn.ended)
-            {
-                self.ended(conn, out);
-            }
+            self.hang_up_if_ended(number, out);
             return self.send_away(now, number, out);
         };
         match op.owner {

@@ -121,6 +121,8 @@ impl Node {
                 break;
             }
             if self.gateway.pause.is_some_and(|pause| self.is_held(pause, id)) {
+                let conn = self.conn(id);
+                conn.closing |= conn.ended;
                 break;
             }
             let conn = self.gateway.conns.get_mut(&id).expect("looked at it");
@@ -388,6 +390,9 @@ impl Node {
         conn.busy =
             Some(Busy { what, commands, said: None, parts: Vec::new(), since: now.mono, deadline });
         self.gateway.deadlines.insert((deadline, id));
+        if conn.ended {
+            self.lose_patience(id);
+        }
         self.arm_deadlines();
     }
 

@@ -211,7 +211,7 @@ pub(super) fn open_words(args: &Args) -> usize {
     match () {
         () if args.is(0, "auth") => 1,
         () if args.is(0, "hello") => 3,
-        () if args.is(0, "acl") => 2,
+        () if args.is(0, "acl") && !args.is(1, "cat") => 2,
         () if args.is(0, "migrate") => 6,
         () if args.is(0, "config") && (2..args.len()).any(is_secret) => 2,
         () => usize::MAX,
@@ -263,6 +263,9 @@ impl Node {
         let whole = self.gateway.conns.get(&id).and_then(|conn| conn.timeout).unwrap_or(usual);
         // The deadline has been the same since the command was taken first, however often it was taken anew.
         let took = (now.mono + whole).since(busy.deadline);
+        // But for `lose_patience`.
+        let has_ended = self.gateway.conns.get(&id).is_some_and(|conn| conn.ended);
+        let took = if has_ended { now.mono.since(busy.since) } else { took };
         let slow = &self.gateway.slow;
         if asked && (slow.logs(took) || slow.samples(took)) {
             self.note_slow(now, id, took, busy.ended().map(|(args, _)| args));

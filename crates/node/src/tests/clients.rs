@@ -84,3 +84,39 @@ fn the_body_of_an_http_request_is_not_executed() {
     trio.turns(500);
     assert_eq!(trio.run(2, 1, &["GET a"]), "$1 1");
 }
+
+#[test]
+fn what_a_client_leaves_behind_in_an_outage_is_not_written_over_its_next_word() {
+    // The end is heard while the request waits, or before it is made.
+    for patience in [1_000, 0] {
+        let mut trio = Trio::new();
+        assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE b", "SET a 0", "SET b:k 0"]), "+OK +OK +OK");
+        trio.cut = Some(NodeId(1));
+        let conn = ConnId(1);
+        if patience == 0 {
+            trio.ask(0, Request::Ended { conn });
+        }
+        trio.commands(0, 1, &["SET a 1", "SET b:k old"]);
+        if patience > 0 {
+            trio.turns(patience);
+            trio.ask(0, Request::Ended { conn });
+        }
+        trio.commands(0, 2, &["SET b:k new"]);
+        trio.turns(1_020 - patience);
+        assert!(!trio.nodes[0].0.core().gateway.conns.contains_key(&conn), "it keeps its place");
+        trio.cut = None;
+        trio.turns(3_000);
+        assert_eq!(trio.given(0, 2), "+OK");
+        assert_eq!(trio.run(1, 1, &["GET b:k"]), "$3 new");
+    }
+}
+
+#[test]
+fn a_request_does_not_count_as_slow_because_its_client_has_ended() {
+    let mut trio = Trio::new();
+    trio.run(0, 2, &["SET a 0", "CONFIG SET slowlog-log-slower-than 500000", "SLOWLOG RESET"]);
+    trio.commands(0, 1, &["SET a 1"]);
+    trio.ask(0, Request::Ended { conn: ConnId(1) });
+    trio.turns(50);
+    assert_eq!(trio.run(0, 2, &["SLOWLOG LEN", "GET a"]), ":0 $1 1");
+}

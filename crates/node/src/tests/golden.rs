@@ -231,7 +231,12 @@ fn cuts() -> Vec<(&'static str, Operation)> {
                 silent: vec![NodeId(2)],
             })),
         ),
+        ("drop without", drop_without()),
     ]
+}
+
+fn drop_without() -> Operation {
+    Operation::Catalog(Box::new(Change::DropWithout { name: "q".into(), lost: vec![NodeId(2)] }))
 }
 
 /// What is said of clients that wait for elements.

@@ -1,5 +1,6 @@
 //! Nodes are lost for good amid whatever an operator has begun, its targets included: the swarm spares those. No more
 //! than every partition can do without. The cluster must get rid of them, with all keys and replicas.
+//! Or more than one can do without: then it is dropped `WITHOUT` them, and the others keep all.
 //!
 //! `SEEDS=100..2000` runs others.
 
@@ -139,6 +140,34 @@ impl Trial {
         ))
     }
 
+    /// Until no node holds anything of `q`. A move may have taken it out of harm's way.
+    fn drop_without(&mut self, lost: [usize; 2]) -> Result<(), String> {
+        let partitions = self.catalog().get("q").expect("declared").partitions.clone();
+        if self.prng.chance(1, 3) {
+            self.orders("KEYSPACE DROP q");
+        }
+        let line = format!("KEYSPACE DROP q WITHOUT {},{}", lost[0] + 1, lost[1] + 1);
+        self.cluster.ask(self.order[1], &line);
+        self.restart_others(2);
+        for _ in 0..4 {
+            self.cluster.pass(3_000);
+            let cores = (0..NODES).filter(|n| !lost.contains(n)).map(|n| self.cluster.core(n));
+            let holds = |core: &&Node| {
+                partitions
+                    .iter()
+                    .any(|it| core.groups.contains_key(&it.group) || core.quorums.holds(it.group))
+                    || core.damaged().next().is_some()
+            };
+            if cores.filter(holds).count() == 0 && self.catalog().get("q").is_none() {
+                return Ok(());
+            }
+            if self.says(&line).contains("has no replica") {
+                self.orders("KEYSPACE DROP q");
+            }
+        }
+        Err(format!("not dropped: {:?}", self.catalog().get("q")))
+    }
+
     fn read_all(&mut self) -> Result<(), String> {
         self.acknowledged.clone().iter().try_for_each(|(key, value)| {
             let said = self.says(&format!("GET {key}"));
@@ -147,22 +176,26 @@ impl Trial {
     }
 }
 
-fn trial(seed: u64) -> Result<(), String> {
-    let mut prng = Prng::new(seed);
-    let ((contract, losses), by_hand) = (*prng.pick(&CONTRACTS), prng.chance(1, 2));
+fn some_cluster(prng: &mut Prng, by_hand: bool) -> Cluster {
     let replace_after = (!by_hand).then_some(Duration::from_secs(5));
     let transfer_rate = *prng.pick(&[20_000, 1 << 30]);
     let zones = prng.pick(&[[""; NODES], ["a", "b", "c", "a", "b", "c", "d"]]);
     let detector = *prng.pick(&[crate::Detector::Swim, crate::Detector::Phi]);
     let snapshot_bytes = *prng.pick(&[4 << 10, 1 << 20]);
-    let cluster = cluster(zones, move |it| Config {
+    cluster(zones, move |it| Config {
         detector,
         snapshot_bytes,
         rebalance: false,
         replace_after,
         transfer_rate,
         ..it
-    });
+    })
+}
+
+fn trial(seed: u64) -> Result<(), String> {
+    let mut prng = Prng::new(seed);
+    let ((contract, losses), by_hand) = (*prng.pick(&CONTRACTS), prng.chance(1, 2));
+    let cluster = some_cluster(&mut prng, by_hand);
     let mut order = Vec::from_iter(0..NODES);
     prng.shuffle(&mut order);
     let (lost, replicas) = (order[2..][..losses].to_vec(), 2 * losses + 1);
@@ -196,9 +229,64 @@ fn trial(seed: u64) -> Result<(), String> {
     ended.map_err(|why| format!("seed {seed}, {contract}\n{}\n{why}", trial.story.join("\n")))
 }
 
+/// Two owners of a partition of `q` are lost at once, of three or fewer.
+fn trial_beyond_repair(seed: u64) -> Result<(), String> {
+    let mut prng = Prng::new(seed);
+    let contract =
+        if prng.chance(1, 6) { "REPLICATION raft N=2" } else { prng.pick(&CONTRACTS[..5]).0 };
+    let by_hand = prng.chance(1, 2);
+    let mut cluster = some_cluster(&mut prng, by_hand);
+    let create = format!("KEYSPACE CREATE q {contract}");
+    for line in [
+        "SET kept 1",
+        "KEYSPACE ALTER default REPLICATION raft N=5",
+        &create,
+        "KEYSPACE SPLIT q AT 020",
+    ] {
+        cluster.does(line);
+        cluster.comes_to_rest();
+    }
+    let mut owners =
+        prng.pick(&cluster.core(0).catalog().get("q").unwrap().partitions).members.clone();
+    prng.shuffle(&mut owners);
+    let lost = [0, 1].map(|nth| owners[nth].1.0 as usize - 1);
+    let mut order: Vec<usize> = (0..NODES).filter(|n| !lost.contains(n)).collect();
+    prng.shuffle(&mut order);
+    order.splice(2..2, lost);
+    let mut trial = Trial {
+        cluster,
+        prng,
+        order,
+        replicas: 5,
+        acknowledged: BTreeMap::new(),
+        story: Vec::new(),
+    };
+    (0..KEYS).for_each(|_| trial.write());
+    trial.begin_something(lost[0], "REPLICATION raft N=5");
+    trial.some_time();
+    lost.iter().for_each(|n| trial.cluster.crash(*n));
+    trial.cluster.pass(8_000);
+    let ended = trial.drop_without(lost).and_then(|()| {
+        trial.acknowledged = BTreeMap::from([("kept".into(), "1".into())]);
+        trial.mend(&lost, by_hand)?;
+        trial.read_all()
+    });
+    trial.story.truncate(12);
+    ended.map_err(|why| format!("seed {seed}, {contract}\n{}\n{why}", trial.story.join("\n")))
+}
+
 #[test]
-#[expect(clippy::disallowed_methods, reason = "which seeds to run")]
 fn nodes_that_are_lost_amid_any_change_are_replaced() {
+    on_seeds(trial);
+}
+
+#[test]
+fn a_keyspace_that_is_lost_amid_any_change_is_dropped_and_its_nodes_can_go() {
+    on_seeds(trial_beyond_repair);
+}
+
+#[expect(clippy::disallowed_methods, reason = "which seeds to run")]
+fn on_seeds(trial: fn(u64) -> Result<(), String>) {
     let seeds = std::env::var("SEEDS").unwrap_or("0..100".into());
     let (from, to) = seeds.split_once("..").expect("such as 0..100");
     let seeds = from.parse().expect("a seed")..to.parse().expect("a seed");
@@ -215,4 +303,80 @@ fn a_lost_target_can_go_while_its_move_takes_up_all_nodes() {
     cluster.does("NODE DECOMMISSION 4");
     cluster.pass(10_000);
     assert!(cluster.core(0).catalog().register().is_gone(NodeId(4)) && rests(cluster.core(0)));
+}
+
+/// With `q` on the last three: the catalog and `default` can do without them.
+fn with_keyspace_aside() -> Cluster {
+    let mut cluster = cluster(&[""; NODES], |it| Config { rebalance: false, ..it });
+    for line in ["KEYSPACE CREATE q", "SET q:a old", "KEYSPACE MOVE q TO 5,6,7"] {
+        cluster.does(line);
+        cluster.comes_to_rest();
+    }
+    cluster
+}
+
+#[test]
+fn a_drop_without_nodes_is_refused_where_the_operator_must_be_mistaken() {
+    let mut cluster = with_keyspace_aside();
+    cluster.crash(2);
+    cluster.pass(8_000);
+    for (rest, why) in [
+        ("q WITHOUT 3,7", "node 7 is up"),
+        ("q WITHOUT 1", "node 1 is up"),
+        ("q WITHOUT 9", "no node 9"),
+        ("q WITHOUT x", "is no node"),
+        ("q WITHOUT", "usage"),
+        ("q WITHOUT 3", "has no replica"),
+        ("r WITHOUT 3", "no such keyspace"),
+        ("default WITHOUT 3", "cannot be dropped"),
+    ] {
+        let said = cluster.says(&format!("KEYSPACE DROP {rest}"));
+        assert!(said.starts_with("-ERR") && said.contains(why), "{rest}: {said}");
+    }
+    assert_eq!(cluster.says("GET q:a"), "$3 old");
+}
+
+#[test]
+fn a_drop_waits_for_a_majority_that_is_silent_and_not_named() {
+    let mut cluster = with_keyspace_aside();
+    cluster.crash(6);
+    cluster.sides = vec![(1..=4).map(NodeId).collect(), (5..=6).map(NodeId).collect()];
+    cluster.pass(8_000);
+    assert!(cluster.says("KEYSPACE DROP q WITHOUT 7").starts_with("-UNKNOWN"));
+    cluster.pass(10_000);
+    assert_eq!(cluster.says_at(4, "SET q:a new"), "+OK");
+    assert!(cluster.core(0).catalog().is_dropping("q"), "gone, and still written to");
+    cluster.sides.clear();
+    cluster.pass(10_000);
+    assert!(cluster.core(0).catalog().get("q").is_none());
+}
+
+#[test]
+fn nodes_that_return_after_a_drop_without_them_forget_the_keyspace() {
+    let mut cluster = with_keyspace_aside();
+    let group = cluster.core(0).catalog().get("q").unwrap().partitions[0].group;
+    (5..7).for_each(|n| cluster.crash(n));
+    cluster.pass(8_000);
+    assert!(cluster.says("KEYSPACE DROP q").contains("WITHOUT"));
+    cluster.does("KEYSPACE DROP q WITHOUT 6,7");
+    cluster.does("SET q:a new");
+    (5..7).for_each(|n| cluster.start(n));
+    cluster.pass(5_000);
+    for n in 0..NODES {
+        assert_eq!(cluster.says_at(n, "GET q:a"), "$3 new");
+        assert!(!cluster.core(n).groups.contains_key(&group));
+    }
+}
+
+#[test]
+fn a_move_to_fewer_nodes_is_given_up_when_one_that_it_keeps_is_lost() {
+    let mut cluster = cluster(&[""; 5], |it| Config { rebalance: false, ..it });
+    cluster.delays[3] = 2_000;
+    cluster.does("KEYSPACE MOVE default TO 2,4");
+    cluster.crash(1);
+    cluster.delays[3] = 0;
+    cluster.pass(5_000);
+    cluster.does("NODE DECOMMISSION 2");
+    cluster.pass(15_000);
+    assert!(cluster.core(0).catalog().register().is_gone(NodeId(2)) && rests(cluster.core(0)));
 }

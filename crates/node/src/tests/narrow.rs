@@ -541,3 +541,40 @@ fn behind_more_long_writes_than_a_link_has_time_for_the_newest_goes_first() {
     cluster.pass(500);
     assert!(cluster.heard[0].contains("+OK"));
 }
+
+#[test]
+fn a_piece_of_a_restore_travels_once() {
+    let mut cluster = Cluster::led_by_first(0, "memory", 8 << 20);
+    cluster.does("ATOLL RESTORE CREATE r");
+    cluster.does("KEYSPACE LEADER r TO 3");
+    cluster.does(&format!("SET a {}", "v".repeat(200_000)));
+    cluster.pass(1_000);
+    let mut machine = cluster.core(0).groups[&DEFAULT_GROUP].machine.clone();
+    machine.freeze();
+    let chunk = machine.chunk(1 << 20).ready().unwrap();
+    cluster.link();
+    let words = "ATOLL RESTORE CHUNK r 9 0 1".split(' ').map(str::as_bytes);
+    cluster.call(0, &words.chain([&chunk[..]]).collect());
+    assert!(!cluster.last.starts_with(b"-"), "{}", cluster.heard[0]);
+    assert!((200_000..210_000).contains(&cluster.link().bulk), "{}", cluster.link().bulk);
+}
+
+/// Writes take two thirds of the link: between two snapshots of the leader, the third can just get one.
+#[test]
+fn what_was_written_during_a_snapshot_is_kept_until_its_follower_has_it() {
+    let snapshots = |bug| {
+        let config =
+            move |n| Config { chunk_bytes: CHUNK, snapshot_bytes: 32 << 10, ..planted(bug)(n) };
+        let mut cluster = Cluster::new(3, config);
+        cluster.does("KEYSPACE CREATE k0");
+        cluster.does("KEYSPACE LEADER k0 TO 1");
+        cluster.leave_behind(1, 200);
+        for i in 0..1_000 {
+            cluster.ask(0, &format!("SET k0:{} {}", i % 200, "v".repeat(4_000)));
+            cluster.pass(32);
+        }
+        cluster.snapshots_received()
+    };
+    let counts = [Planted::NONE, Planted::one(stdx::Mutant::CompactBehindTransfer)].map(snapshots);
+    assert!(counts[0] == 1 && counts[1] > 2, "{counts:?}");
+}

@@ -333,3 +333,32 @@ fn a_node_that_stays_keeps_what_was_on_its_way_to_a_lost_one() {
     cluster.comes_to_rest();
     assert_eq!(holders(&cluster, "default"), [BTreeSet::from([1, 2, 3])]);
 }
+
+#[test]
+fn a_merge_leaves_the_number_of_replicas_and_the_name_as_they_now_are() {
+    let mut cluster = cluster(&[""; 3], |config| config);
+    cluster.does("KEYSPACE CREATE a PARTITION BY range AT m");
+    cluster.does("KEYSPACE MOVE a/1 TO 1");
+    cluster.comes_to_rest();
+    assert!(
+        cluster.says("KEYSPACE ALTER a REPLICATION raft N=1").contains("a/0 has more replicas")
+    );
+    cluster.does("KEYSPACE MERGE a AT m");
+    cluster.comes_to_rest();
+    let keyspace = cluster.core(0).catalog().get("a").unwrap();
+    assert_eq!(keyspace.contract.replication.replicas(), 3, "a restore goes by it");
+    assert_eq!(cluster.core(0).groups[&keyspace.partitions[0].group].info.keyspace.name, "a");
+}
+
+#[test]
+fn rebalancing_waits_for_a_keyspace_that_is_being_split() {
+    let mut cluster = cluster(&[""; 4], |it| Config { transfer_rate: 20_000, ..it });
+    cluster.does("KEYSPACE CREATE a PARTITION BY range AT b,c,d,e,f,g");
+    cluster.does("KEYSPACE MOVE a TO 1,2,3");
+    cluster.comes_to_rest();
+    cluster.fill("a", 300);
+    cluster.does("KEYSPACE SPLIT a AT 001");
+    cluster.does("NODE REBALANCE");
+    cluster.comes_to_rest();
+    assert!(held(cluster.core(0))[3] >= 6, "{:?}", held(cluster.core(0)));
+}

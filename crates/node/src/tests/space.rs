@@ -16,6 +16,10 @@ struct Filling {
 impl Filling {
     /// Nodes with disks of so many MiB, and a keyspace `k` on three of them.
     fn new(mebibytes: &[u64], clauses: &str) -> Filling {
+        Filling::with(mebibytes, clauses, config)
+    }
+
+    fn with(mebibytes: &[u64], clauses: &str, config: impl Fn(u64) -> Config + 'static) -> Filling {
         let count = mebibytes.len() as u64;
         let member = |n: u64| Member { node: NodeId(n), address: address(n) };
         let mut cluster = Cluster::new(count, move |n| Config {
@@ -302,4 +306,56 @@ fn a_follower_that_takes_no_snapshot_does_not_keep_its_leader_from_cleaning() {
     disks.cluster.start(2);
     disks.look(1_000);
     assert!((0..1_200).all(|_| disks.sets(0)));
+}
+
+/// The third has an old `k` of 2.5 MiB, and takes ten seconds to get the new one from the first.
+fn amid_transfer(mebibytes: &[u64], clauses: &str, planted: Planted) -> Filling {
+    let slow = move |n| Config { planted, transfer_rate: MIB / 4, ..config(n) };
+    let mut disks = Filling::with(mebibytes, clauses, slow);
+    disks.cluster.does("KEYSPACE LEADER k TO 1");
+    assert!((0..160).all(|key| disks.sets(key)));
+    disks.cluster.crash(2);
+    assert!((0..600).all(|key| disks.sets(key % 160)));
+    disks.cluster.start(2);
+    disks.look(600);
+    assert!(disks.cluster.core(2).groups[&disks.partition().group].staging.is_some());
+    disks
+}
+
+impl Filling {
+    /// The third gets all of `k`; how many copies were given up until then.
+    fn catches_up(&mut self) -> usize {
+        self.look(6_000);
+        let applied = |n| self.cluster.core(n).groups[&self.partition().group].machine.applied();
+        assert_eq!(applied(2), applied(0), "it stays behind");
+        let told = self.cluster.told.iter();
+        told.filter(|it| matches!(it.1, Output::Event(crate::Event::CopyEnded { .. }))).count()
+    }
+}
+
+fn writes_beside_a_transfer(mebibytes: &[u64], clauses: &str, planted: Planted) {
+    let mut disks = amid_transfer(mebibytes, clauses, planted);
+    for _ in 0..1_000 {
+        assert_eq!(disks.says(&format!("SET hot {}", "v".repeat(32 << 10))), "+OK");
+    }
+    assert!(disks.catches_up() > 0);
+}
+
+#[test]
+fn a_transfer_is_given_up_before_what_others_write_meanwhile_fills_a_disk() {
+    for clauses in ["", "TABLE disk"] {
+        writes_beside_a_transfer(&[100, 100, 14], clauses, Planted::NONE);
+        writes_beside_a_transfer(&[14, 100, 100], clauses, Planted::NONE);
+    }
+}
+
+#[test]
+#[should_panic(expected = "a disk is full")]
+fn a_transfer_that_is_never_given_up_fills_a_disk() {
+    writes_beside_a_transfer(&[100, 100, 14], "", Planted::one(stdx::Mutant::CopyPinsLog));
+}
+
+#[test]
+fn a_transfer_between_disks_that_are_just_large_enough_gets_to_its_end() {
+    assert_eq!(amid_transfer(&[12, 12, 9], "", Planted::NONE).catches_up(), 0);
 }

@@ -434,3 +434,32 @@ fn a_client_that_is_killed_takes_nothing_that_is_pushed_right_after() {
     trio.send(0, 2, "BLPOP q 0");
     assert_eq!(trio.run(0, 1, &["CLIENT KILL ID 2", "RPUSH q x", "LLEN q"]), ":1 :1 :1");
 }
+
+#[test]
+fn who_goes_while_its_command_is_held_up_is_given_nothing() {
+    for is_paused in [false, true] {
+        let mut trio = settled();
+        let leader = trio.leader(crate::DEFAULT_GROUP);
+        let n = (leader + 1) % 3;
+        match is_paused {
+            true => assert_eq!(trio.run(n, 1, &["CLIENT PAUSE 1000 WRITE"]), "+OK"),
+            false => trio.cut = Some(NodeId(leader as u64 + 1)),
+        }
+        trio.send(n, 1, "BLPOP q 0");
+        trio.ask(n, Request::Ended { conn: ConnId(1) });
+        assert_eq!(trio.run(n, 2, &["RPUSH q a"]), ":1");
+        assert_eq!(trio.run(n, 2, &["LLEN q"]), ":1", "paused: {is_paused}");
+        assert!(!trio.nodes[n].0.core().gateway.conns.contains_key(&ConnId(1)));
+    }
+}
+
+#[test]
+fn who_says_no_more_behind_its_command_gets_what_is_there() {
+    let mut trio = settled();
+    for n in 0..3 {
+        trio.commands(n, 1, &["RPUSH q a", "BLPOP q 0"]);
+        trio.ask(n, Request::Ended { conn: ConnId(1) });
+        trio.turns(60);
+        assert_eq!(trio.given(n, 1), ":1 *2 $1 q $1 a");
+    }
+}
