@@ -380,3 +380,20 @@ fn a_move_to_fewer_nodes_is_given_up_when_one_that_it_keeps_is_lost() {
     cluster.pass(15_000);
     assert!(cluster.core(0).catalog().register().is_gone(NodeId(2)) && rests(cluster.core(0)));
 }
+
+#[test]
+fn the_handover_of_a_keyspace_that_is_dropped_stands_still_and_is_in_snapshots() {
+    use crate::catalog::{Catalog, Change, Cut};
+    let (name, mut catalog) =
+        (|| String::from("q"), with_keyspace_aside().core(0).catalog().clone());
+    catalog.change(Change::Cut { name: name(), cut: Cut::Split { at: "m".into() } });
+    let epoch = catalog.reshards().next().unwrap().1.epoch;
+    catalog.change(Change::DropWithout { name: name(), lost: vec![NodeId(7)] });
+    let before = catalog.clone();
+    catalog.change(Change::Resharded { name: name(), epoch });
+    catalog.change(Change::CopyAnew { name: name(), epoch });
+    assert_eq!(catalog, before);
+    let mut read: Catalog = wire::decode_all(&wire::encode(&catalog)).unwrap();
+    read.complete(catalog.beside()).unwrap();
+    assert_eq!(read.get("q").unwrap().reshard, catalog.get("q").unwrap().reshard);
+}

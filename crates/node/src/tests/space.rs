@@ -315,14 +315,29 @@ fn amid_transfer(mebibytes: &[u64], clauses: &str, planted: Planted) -> Filling 
     disks.cluster.does("KEYSPACE LEADER k TO 1");
     assert!((0..160).all(|key| disks.sets(key)));
     disks.cluster.crash(2);
-    assert!((0..600).all(|key| disks.sets(key % 160)));
+    assert!((0..900).all(|key| disks.sets(key % 160))); // More than a spool keeps.
     disks.cluster.start(2);
-    disks.look(600);
-    assert!(disks.cluster.core(2).groups[&disks.partition().group].staging.is_some());
+    disks.has_staged(MIB * 3 / 4);
     disks
 }
 
 impl Filling {
+    /// Until the third has so many bytes of a snapshot of `k`.
+    fn has_staged(&mut self, bytes: u64) {
+        let id = self.partition().group;
+        let has = (0..4_000).any(|_| {
+            self.look(1);
+            self.cluster.core(2).groups[&id].staging.as_ref().is_some_and(|it| it.bytes >= bytes)
+        });
+        assert!(has, "no snapshot comes");
+    }
+
+    /// A snapshot of `k` just fits.
+    fn squeeze(&mut self, n: usize) {
+        self.leave(n, 0);
+        self.capacity[n] += 3 * MIB + MIB / 4;
+    }
+
     /// The third gets all of `k`; how many copies were given up until then.
     fn catches_up(&mut self) -> usize {
         self.look(6_000);
@@ -358,4 +373,23 @@ fn a_transfer_that_is_never_given_up_fills_a_disk() {
 #[test]
 fn a_transfer_between_disks_that_are_just_large_enough_gets_to_its_end() {
     assert_eq!(amid_transfer(&[12, 12, 9], "", Planted::NONE).catches_up(), 0);
+}
+
+#[test]
+fn a_transfer_whose_rest_fits_is_not_given_up() {
+    let mut disks = amid_transfer(&[100; 3], "", Planted::NONE);
+    (0..80).for_each(|_| _ = disks.says(&format!("SET hot {}", "v".repeat(32 << 10))));
+    disks.has_staged(2 * MIB + MIB / 4);
+    disks.squeeze(2);
+    assert_eq!(disks.catches_up(), 0);
+}
+
+#[test]
+fn a_transfer_from_a_full_disk_is_not_given_up_where_that_frees_nothing() {
+    let mut disks = amid_transfer(&[100; 3], "", Planted::NONE);
+    for _ in 0..8 {
+        (0..2).for_each(|n| disks.squeeze(n));
+        disks.look(400);
+    }
+    assert!(disks.catches_up() <= 2, "once by each that may lead");
 }
