@@ -75,10 +75,9 @@ pub(crate) struct Cluster {
     pub(crate) kernel: Option<Kernel>,
 }
 
-fn config(node: u64) -> Config {
+fn config(node: u64, others_wait: u64) -> Config {
     let member = |n: u64| Member { node: NodeId(n), address: Address::default() };
-    // The first asks for votes long before the others would.
-    let wait = Duration::from_millis(if node == 1 { 600 } else { 600_000 });
+    let wait = Duration::from_millis(if node == 1 { 600 } else { others_wait });
     Config {
         cluster: "budget".into(),
         node: NodeId(node),
@@ -109,11 +108,22 @@ fn config(node: u64) -> Config {
 }
 
 impl Cluster {
+    /// The first asks for votes long before the others would.
     pub(crate) fn new(connections: u64) -> Cluster {
+        Cluster::with(connections, 600_000)
+    }
+
+    /// Any may lead, and lets its groups rest: that takes its longest election timeout.
+    pub(crate) fn of_equals() -> Cluster {
+        Cluster::with(1, 600)
+    }
+
+    fn with(connections: u64, others_wait: u64) -> Cluster {
         let now = Now { mono: Instant(1), wall: WallClock(1_000_000), ..Now::default() };
         let start = |n: u64| {
             let log = LogConfig::default();
-            let opened = node::open(Files::default(), log, config(n), now, Prng::new(n));
+            let opened =
+                node::open(Files::default(), log, config(n, others_wait), now, Prng::new(n));
             let opened = opened.expect("an empty disk");
             let (actions, outbox, writes) = Default::default();
             let frames = [(); 3].map(|()| FrameReader::new(64 << 20));

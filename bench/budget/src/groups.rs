@@ -34,7 +34,7 @@ pub(crate) fn run() {
 
 /// What a replica holds once its group is quiet.
 fn idle(keys: u64) -> u64 {
-    let mut cluster = Cluster::new(1);
+    let mut cluster = Cluster::of_equals();
     let mut before = 0;
     for n in 0..GROUPS {
         if n == WARM {
