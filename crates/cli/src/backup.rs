@@ -224,7 +224,8 @@ fn hold_folder(dir: &Path, is_of_several: bool) -> Result<Option<std::fs::File>,
     Ok(folder)
 }
 
-/// A restore is to promise what the keyspace did last, not what it did at the first run.
+/// A restore is to promise what the keyspace did last, not what it did at the first run. And later runs are to know
+/// its cluster again.
 fn promise(dir: &Path, contract: &str, origin: &Origin) -> Result<(), Failure> {
     let mut manifest = Manifest::read(dir)?;
     let before = manifest.clone();

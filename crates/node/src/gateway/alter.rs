@@ -142,10 +142,11 @@ impl Node {
         let gone: Vec<GroupId> = held.filter(|id| self.catalog().is_past(*id)).collect();
         let altered = |(keyspace, partition): (&crate::Keyspace, &crate::Partition)| {
             let known = &self.groups.get(&partition.group)?.info.keyspace;
-            // An older catalog, after a start, has nothing to say.
+            // The end of a merge renames the last partition within an epoch.
             let is_renamed = keyspace.epoch == known.epoch
                 && keyspace.reshard.is_none()
                 && partition.name != known.name;
+            // An older catalog, after a start, has nothing to say.
             let newer = (keyspace.epoch > known.epoch || is_renamed) && keyspace.active;
             newer.then(|| (partition.group, keyspace.served(partition)))
         };

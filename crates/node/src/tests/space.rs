@@ -393,3 +393,15 @@ fn a_transfer_from_a_full_disk_is_not_given_up_where_that_frees_nothing() {
     }
     assert!(disks.catches_up() <= 2, "once by each that may lead");
 }
+
+#[test]
+fn a_leader_does_not_send_the_rest_of_a_snapshot_that_its_follower_has_given_up() {
+    let mut disks = amid_transfer(&[100, 100, 14], "", Planted::NONE);
+    let id = disks.partition().group;
+    while disks.cluster.core(2).groups[&id].staging.is_some() {
+        disks.says(&format!("SET hot {}", "v".repeat(32 << 10)));
+    }
+    let given_up = disks.cluster.now();
+    disks.has_staged(1);
+    assert!(disks.cluster.now() - given_up < 2_000, "the rest takes five simulated seconds");
+}
