@@ -52,7 +52,7 @@ const EACH: u64 = 64;
 const MAX_REFUSALS: usize = 64;
 /// The group that holds the catalog.
 pub const CATALOG_GROUP: GroupId = 0;
-/// The group of the keyspace `default`.
+/// The first group of the keyspace `default` when a cluster is founded.
 pub const DEFAULT_GROUP: GroupId = 1;
 
 /// Why a declaration was refused.
@@ -136,25 +136,22 @@ impl Catalog {
             shared: Shared::default(),
         };
         catalog.nodes.sort_unstable();
-        catalog.add("default", default.clone(), true);
+        let places = catalog.places("default", default, &catalog.nodes);
+        catalog.add("default", default.clone(), places).active = true;
         catalog
     }
 
     /// Applies one change.
     pub fn change(&mut self, change: Change) -> Changed {
         match change {
-            Change::Create { name, contract } => self.create(&name, contract),
-            Change::CreateSealed { name, contract } => {
-                let changed = self.create(&name, contract);
-                if matches!(changed, Changed::Announced(_)) {
-                    self.sealed.insert(name);
-                }
-                changed
+            Change::Create { .. } | Change::CreateSealed { .. } | Change::CreatePure { .. } => {
+                self.change(change.without(Vec::new()))
             }
-            Change::CreatePure { name, contract } => {
-                let changed = self.create(&name, contract);
+            Change::CreateWithout { name, contract, sealed, pure, silent } => {
+                let changed = self.create(&name, contract, &silent);
                 if matches!(changed, Changed::Announced(_)) {
-                    self.pure.insert(name);
+                    self.sealed.extend(sealed.then(|| name.clone()));
+                    self.pure.extend(pure.then_some(name));
                 }
                 changed
             }
@@ -183,6 +180,7 @@ impl Catalog {
             Change::Drop { name } => self.drop_keyspace(&name),
             Change::DropWithout { name, lost } => self.drop_without(&name, &lost),
             Change::Dropped { name, epoch } => self.forget_keyspace(&name, epoch),
+            Change::Renew { epoch, silent } => self.renew_default(epoch, &silent),
             Change::Alter { name, contract } => self.alter(&name, &contract, None),
             Change::AlterWithout { name, contract, silent }
             | Change::AlterAt { name, contract, silent, .. } => {
@@ -235,7 +233,7 @@ impl Catalog {
         Changed::Decided
     }
 
-    fn create(&mut self, name: &str, contract: Contract) -> Changed {
+    fn create(&mut self, name: &str, contract: Contract, silent: &[NodeId]) -> Changed {
         if self.keyspaces.contains_key(name) {
             return Changed::Exists;
         }
@@ -245,16 +243,13 @@ impl Catalog {
         if contract.scheme().check().is_err() {
             return Changed::Refused("a contract without partitions".into()); // Of no gateway that checked it.
         }
-        let (n, there) = (contract.replication.replicas(), self.nodes.len());
-        if usize::from(n) > there {
-            return Changed::Refused(format!("N={n}: the cluster has {there} nodes"));
-        }
-        if let Err(why) = self.admit_witness(&contract, n.into(), &self.nodes) {
+        if let Err(why) = self.admit(&contract, &self.nodes) {
             return Changed::Refused(why);
         }
         self.epoch += 1;
         self.refusals.remove(name);
-        self.add(name, contract, false);
+        let places = self.places_that_serve(name, &contract, silent);
+        self.add(name, contract, places);
         Changed::Announced(self.epoch)
     }
 
@@ -289,6 +284,16 @@ impl Catalog {
     /// A keyspace by name, announced or active.
     pub fn get(&self, name: &str) -> Option<&Keyspace> {
         self.keyspaces.get(name)
+    }
+
+    /// The group of `default` that has the fences of all other keyspaces: its first, which no merge takes away.
+    pub(crate) fn default_group(&self) -> GroupId {
+        self.get("default").map_or(DEFAULT_GROUP, |it| it.partitions[0].group)
+    }
+
+    /// Whether it has groups. One that is dropped at once is yet to be closed, a new `default` to be fenced.
+    pub(crate) fn has_replicas(&self, keyspace: &Keyspace) -> bool {
+        keyspace.active || keyspace.name == "default" || self.is_dropping(&keyspace.name)
     }
 
     /// The nodes of the cluster.

@@ -27,7 +27,7 @@
 //! | `scripts` | SCRIPT, and scripts by their digests |
 //! | `functions` | FUNCTION, FCALL |
 //! | `backup` | ATOLL BACKUP, ATOLL RESTORE |
-//! | `keyspace` | KEYSPACE, and how a declaration is carried through |
+//! | `keyspace`, `declare` | KEYSPACE, and how a declaration is carried through |
 //! | `nodes` | NODE |
 //! | `alter` | KEYSPACE DROP, KEYSPACE ALTER |
 //! | `moving` | KEYSPACE MOVE, KEYSPACE LEADER |
@@ -43,6 +43,7 @@ mod client;
 mod cluster;
 mod config;
 mod deal;
+mod declare;
 mod expire;
 mod explain;
 mod finish;
@@ -67,9 +68,9 @@ mod stats;
 mod tracking;
 mod writes;
 
+pub(crate) use declare::Declaration;
 #[cfg(test)]
 pub(crate) use explain::predict;
-pub(crate) use keyspace::Declaration;
 pub(crate) use route::{Route, gathered, named_by_pattern, route, share_out};
 use spread::Merge;
 pub(crate) use spread::partly_done;

@@ -39,6 +39,7 @@
 //! | 20 | nodes tell each other that their disks are short of room |
 //! | 21 | and how much those could hold |
 //! | 22 | a keyspace is dropped without nodes that are lost; N is counted anew after a merge |
+//! | 23 | a `default` that is lost is dropped for a new one; declarations go around nodes that are down |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -53,7 +54,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 22;
+pub const LEVEL: u16 = 23;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -199,6 +200,10 @@ pub(crate) const CAPACITY: u16 = 21;
 pub(crate) const DROP_WITHOUT: (u16, &str) = (22, "KEYSPACE DROP WITHOUT");
 /// And an N that is counted anew after a merge.
 pub(crate) const RECOUNT: u16 = 22;
+/// And a new `default` for one that is lost.
+pub(crate) const RENEW: u16 = 23;
+/// And declarations that say who is down.
+pub(crate) const CREATE_WITHOUT: u16 = 23;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

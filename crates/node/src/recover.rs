@@ -283,8 +283,7 @@ impl Node {
         let mut missing: Vec<Replica> = self
             .catalog()
             .partitions()
-            // One that is dropped at once is still to be closed.
-            .filter(|(it, _)| it.active || self.catalog().is_dropping(&it.name))
+            .filter(|(it, _)| self.catalog().has_replicas(it))
             .filter(|(_, partition)| !self.groups.contains_key(&partition.group))
             .filter(|(_, partition)| !self.damaged.contains_key(&partition.group))
             .filter(|(keyspace, _)| !is_leaderless(keyspace.contract.replication))

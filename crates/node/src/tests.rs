@@ -55,6 +55,7 @@ mod quorum_bounds;
 mod quorums;
 mod rebuilds;
 mod registers;
+mod renewal;
 mod repairs;
 mod reshard;
 mod restarts;

@@ -7,6 +7,9 @@
 //!
 //! A group whose majority is on dead nodes cannot close, and nobody but an operator can know that they are dead. On
 //! that word their replicas count as damaged, and the drop ends as that of any damaged partition (`crate::repair`).
+//!
+//! There is always a `default`. One that is lost is dropped like any other, and the entry that forgets it announces an
+//! empty one. That is sealed: clients shall not take its keys for deleted, nor write where a backup is to come.
 
 use super::{Catalog, Changed, Keyspace, Partition};
 use crate::contract::{Contract, Replication};
@@ -69,10 +72,8 @@ impl Catalog {
 
     /// Announces the end of a keyspace.
     pub(super) fn drop_keyspace(&mut self, name: &str) -> Changed {
-        if name == "default" {
-            return Changed::Refused(
-                "keyspace default cannot be dropped: FLUSHDB empties it".into(),
-            );
+        if let Err(why) = self.admit_drop(name, &[]) {
+            return Changed::Refused(why);
         }
         if let Some(keyspace) = self.get(name).filter(|_| self.is_dropping(name)) {
             return Changed::Announced(keyspace.epoch);
@@ -83,6 +84,47 @@ impl Catalog {
             return Changed::Refused(why);
         }
         Changed::Announced(self.begin_drop(name))
+    }
+
+    /// `default` goes only if a partition of it cannot do without what is damaged or `lost`, and another can be placed.
+    fn admit_drop(&self, name: &str, lost: &[NodeId]) -> Result<(), String> {
+        let Some(default) = self.get(name).filter(|_| name == "default" && !self.is_dropping(name))
+        else {
+            return Ok(());
+        };
+        if self.level < crate::level::RENEW {
+            return Err("keyspace default cannot be dropped: FLUSHDB empties it".into());
+        }
+        if !default.partitions.iter().any(|it| it.may_need(lost)) {
+            return Err("keyspace default cannot be dropped unless it has lost a majority: FLUSHDB empties it".into());
+        }
+        self.admit(&default.contract, &self.nodes)
+            .map_err(|why| format!("no place for a new default: {why}"))
+    }
+
+    /// Whether it is a `default` that is dropped, and too many nodes have left since for a new one.
+    pub(crate) fn awaits_nodes(&self, keyspace: &Keyspace) -> bool {
+        keyspace.name == "default"
+            && self.is_dropping("default")
+            && self.admit(&keyspace.contract, &self.nodes).is_err()
+    }
+
+    /// All groups of `default` are closed: there is another, under the same contract.
+    pub(super) fn renew_default(&mut self, epoch: u64, silent: &[NodeId]) -> Changed {
+        let is_due = |it: &&Keyspace| {
+            it.epoch == epoch && self.is_dropping("default") && !self.awaits_nodes(it)
+        };
+        let Some(old) = self.get("default").filter(is_due) else { return Changed::Decided };
+        // A leader that has just started takes all nodes to be up.
+        let written_off = old.partitions.iter().flat_map(|it| &it.damaged).map(|it| it.1);
+        let avoided: Vec<NodeId> = silent.iter().copied().chain(written_off).collect();
+        let contract = old.contract.clone();
+        self.forget_keyspace("default", epoch);
+        // No backup could be restored over quorums.
+        self.sealed.extend((!is_leaderless(contract.replication)).then(|| "default".into()));
+        let places = self.places_without("default", &contract, &avoided);
+        self.add("default", contract, places);
+        Changed::Decided
     }
 
     /// The epoch from which on it serves nobody.
@@ -98,7 +140,10 @@ impl Catalog {
     /// Announces the end of a keyspace, or helps one that waits. Moves and handovers are not waited for: they may need
     /// the nodes that are lost.
     pub(super) fn drop_without(&mut self, name: &str, lost: &[NodeId]) -> Changed {
-        let may_go = |it: &&Keyspace| name != "default" && (it.active || self.is_dropping(name));
+        if let Err(why) = self.admit_drop(name, lost) {
+            return Changed::Refused(why);
+        }
+        let may_go = |it: &&Keyspace| self.has_replicas(it);
         let Some(keyspace) = self.get(name).filter(may_go) else {
             return self.drop_keyspace(name); // Refused as ever.
         };
@@ -113,6 +158,8 @@ impl Catalog {
         let epoch = self.begin_drop(name);
         if has_logs {
             self.note_damaged(&replicas);
+        } else if name == "default" {
+            self.renew_default(epoch, lost);
         } else {
             // Nothing is to be closed, and the end of a move would give it another epoch.
             self.forget_keyspace(name, epoch);

@@ -62,6 +62,19 @@ pub enum Change {
         /// What it promises.
         contract: Contract,
     },
+    /// As one of those three, by somebody who knows which nodes are down.
+    CreateWithout {
+        /// Its name.
+        name: String,
+        /// What it promises.
+        contract: Contract,
+        /// As `CreateSealed`.
+        sealed: bool,
+        /// As `CreatePure`.
+        pure: bool,
+        /// No partition shall need them for a majority.
+        silent: Vec<NodeId>,
+    },
     /// From now on it may hold keys with any prefix that no keyspace has: somebody who selected it uses one.
     Mix {
         /// Its name.
@@ -120,6 +133,13 @@ pub enum Change {
         name: String,
         /// The epoch that announced its end.
         epoch: u64,
+    },
+    /// As `Dropped`, for `default`: an empty one is announced in its place.
+    Renew {
+        /// The epoch that announced its end.
+        epoch: u64,
+        /// They get no replica, if the others will do.
+        silent: Vec<NodeId>,
     },
     /// Its contract is this now.
     Alter {
@@ -201,6 +221,19 @@ pub enum Change {
     },
 }
 
+impl Change {
+    /// A declaration that goes around these nodes; any other change as it is.
+    pub(crate) fn without(self, silent: Vec<NodeId>) -> Change {
+        let (name, contract, sealed, pure) = match self {
+            Change::Create { name, contract } => (name, contract, false, false),
+            Change::CreateSealed { name, contract } => (name, contract, true, false),
+            Change::CreatePure { name, contract } => (name, contract, false, true),
+            other => return other,
+        };
+        Change::CreateWithout { name, contract, sealed, pure, silent }
+    }
+}
+
 wire_enum!(Change, version 1 {
     1 => Create { name, contract },
     2 => Activate { name, epoch },
@@ -216,6 +249,7 @@ wire_enum!(Change, version 1 {
     34 => Moved { name, epoch, given_up },
     35 => Damaged { replicas },
     36 => MoveAsPlanned { name, nodes, register },
+    37 => CreateWithout { name, contract, sealed, pure, silent },
     40 => Drop { name },
     41 => Dropped { name, epoch },
     42 => Alter { name, contract },
@@ -225,6 +259,7 @@ wire_enum!(Change, version 1 {
     46 => AlterWithout { name, contract, silent },
     47 => AlterAt { name, before, contract, silent },
     48 => DropWithout { name, lost },
+    49 => Renew { epoch, silent },
     50 => Nodes(change),
     60 => Users { users },
     61 => Amend { name, before, user },

@@ -3,6 +3,7 @@
 //! A damaged replica is a voter that is down for good, on a node that is up. No move keeps one: if its node is among
 //! the targets, it gets a replica with a new id, as a newcomer would. So a repair is a move to the same nodes.
 
+use super::keyspace::Places;
 use super::plan::{Able, nodes};
 use super::{Catalog, Change, Partition, Planned};
 use crate::message::GroupId;
@@ -28,11 +29,21 @@ impl Partition {
 
     /// Whether it would be lost without the replicas on these nodes. Amid a move either side may be the voters.
     pub(crate) fn is_lost_without(&self, nodes: impl Fn(NodeId) -> bool) -> bool {
-        let lacks = |voters: &[(NodeId, NodeId)]| {
-            let left = voters.iter().filter(|it| !self.damaged.contains(it) && !nodes(it.1));
-            left.count() < majority(voters.len())
-        };
-        lacks(self.serving()) && self.move_underway().is_none_or(|it| lacks(&it.to))
+        self.sides().all(|voters| self.lacks_majority(voters, &nodes))
+    }
+
+    /// Whether it may be: amid a move both sides may be the voters at once.
+    pub(super) fn may_need(&self, nodes: &[NodeId]) -> bool {
+        self.sides().any(|voters| self.lacks_majority(voters, |node| nodes.contains(&node)))
+    }
+
+    fn sides(&self) -> impl Iterator<Item = &Places> {
+        self.move_underway().map(|it| &it.to).into_iter().chain([self.serving()])
+    }
+
+    fn lacks_majority(&self, voters: &Places, without: impl Fn(NodeId) -> bool) -> bool {
+        let left = voters.iter().filter(|it| !self.damaged.contains(it) && !without(it.1));
+        left.count() < majority(voters.len())
     }
 
     /// Whether of these replicas the one on `node` is damaged.

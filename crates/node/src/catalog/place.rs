@@ -10,22 +10,72 @@ use crate::quorum::is_leaderless;
 use alloc::string::String;
 use alloc::vec::Vec;
 use placement::{Host, Ring, position};
+use protocol::quorum::majority;
 use stdx::NodeId;
 
+/// The nodes of each partition; that of a witness last.
+type Placed = Vec<Vec<NodeId>>;
+
+fn partition_names(name: &str, contract: &Contract) -> Vec<String> {
+    let count = usize::try_from(contract.partitions).expect("it was admitted");
+    (0..contract.partitions).map(|number| partition_name(name, number, count)).collect()
+}
+
 impl Catalog {
-    /// Places the partitions of a new keyspace, each on nodes of its own.
-    pub(super) fn add(&mut self, name: &str, contract: Contract, active: bool) {
-        let count = usize::try_from(contract.partitions).expect("it was admitted");
-        let owners = contract.replication.replicas().into();
-        let names = (0..contract.partitions).map(|number| partition_name(name, number, count));
-        let names: Vec<String> = names.collect();
+    /// Whether these nodes will do for a keyspace.
+    pub(super) fn admit(&self, contract: &Contract, nodes: &[NodeId]) -> Result<(), String> {
+        let (n, there) = (contract.replication.replicas(), nodes.len());
+        if usize::from(n) > there {
+            return Err(format!("N={n}: the cluster has {there} nodes"));
+        }
+        self.admit_witness(contract, n.into(), nodes)
+    }
+
+    /// Where the partitions of a new keyspace go, `among` these nodes.
+    pub(super) fn places(&self, name: &str, contract: &Contract, among: &[NodeId]) -> Placed {
+        let (names, owners) =
+            (partition_names(name, contract), contract.replication.replicas().into());
         // One partition is on as many nodes wherever it is; in turn, no node gets all of such keyspaces.
-        let by_tokens = count > 1 && is_leaderless(contract.replication);
-        let nodes = match by_tokens {
-            true => self.by_tokens(&names, owners),
-            false => self.next_nodes(&contract, count, owners),
+        match names.len() > 1 && is_leaderless(contract.replication) {
+            true => self.by_tokens(&names, owners, among),
+            false => self.next_nodes(contract, (names.len(), owners), among),
+        }
+    }
+
+    /// The same among all nodes, less each of the `silent` that the contract can do without.
+    pub(super) fn places_without(
+        &self,
+        name: &str,
+        contract: &Contract,
+        silent: &[NodeId],
+    ) -> Placed {
+        let mut among = self.nodes.clone();
+        for node in silent {
+            let fewer: Vec<NodeId> = among.iter().copied().filter(|it| it != node).collect();
+            if self.admit(contract, &fewer).is_ok() {
+                among = fewer;
+            }
+        }
+        self.places(name, contract, &among)
+    }
+
+    /// Only if a partition would be born without a majority: a node that restarts shall not cost a keyspace a zone.
+    pub(super) fn places_that_serve(
+        &self,
+        name: &str,
+        contract: &Contract,
+        silent: &[NodeId],
+    ) -> Placed {
+        let usual = self.places(name, contract, &self.nodes);
+        let serves = |nodes: &Vec<NodeId>| {
+            nodes.iter().filter(|it| !silent.contains(it)).count() >= majority(nodes.len())
         };
-        let partitions = (0..).zip(names).zip(nodes);
+        if usual.iter().all(serves) { usual } else { self.places_without(name, contract, silent) }
+    }
+
+    /// Announces a keyspace.
+    pub(super) fn add(&mut self, name: &str, contract: Contract, nodes: Placed) -> &mut Keyspace {
+        let partitions = (0..).zip(partition_names(name, &contract)).zip(nodes);
         let partitions = partitions.map(|((number, name), nodes)| Partition {
             number,
             ..self.seat(&contract, name, &nodes)
@@ -33,10 +83,10 @@ impl Catalog {
         let mut partitions: Vec<Partition> = partitions.collect();
         partitions.shrink_to_fit(); // Most have one, and there may be thousands.
         let (name, epoch, scheme) = (String::from(name), self.epoch, contract.scheme());
-        let reshard = None;
+        let (active, reshard) = (false, None);
         let keyspace = Keyspace { name, contract, epoch, active, partitions, scheme, reshard };
         self.groups.extend(numbered(&keyspace));
-        self.keyspaces.insert(keyspace.name.clone(), keyspace);
+        self.keyspaces.entry(keyspace.name.clone()).insert_entry(keyspace).into_mut()
     }
 
     /// The nodes that may get replicas.
@@ -55,22 +105,28 @@ impl Catalog {
     }
 
     /// The nodes of each of these partitions. A name is where it hashes to.
-    fn by_tokens(&self, names: &[String], replicas: usize) -> Vec<Vec<NodeId>> {
-        let hosts = self.hosts();
+    fn by_tokens(&self, names: &[String], replicas: usize, among: &[NodeId]) -> Placed {
+        let mut hosts = self.hosts();
+        hosts.retain(|it| among.contains(&it.node));
         let positions: Vec<u128> = names.iter().map(|name| position(name.as_bytes())).collect();
         Ring::new(&hosts).spread(&hosts, &positions, replicas).replicas
     }
 
-    /// The nodes of each of the next `count` partitions; that of a witness last.
-    fn next_nodes(&self, contract: &Contract, count: usize, replicas: usize) -> Vec<Vec<NodeId>> {
-        let replicas = self.nodes.len().min(replicas);
+    /// The nodes of each of the next `count` partitions.
+    fn next_nodes(
+        &self,
+        contract: &Contract,
+        (count, replicas): (usize, usize),
+        among: &[NodeId],
+    ) -> Placed {
+        let replicas = among.len().min(replicas);
         let first = usize::try_from(self.next_group - 1).unwrap_or(0);
         let turns = first..first + count;
         if self.raft_hosts().iter().all(|host| host.zone.is_empty() && host.weight == 1) {
-            let in_turn = |turn| self.nodes.iter().cycle().skip(turn % self.nodes.len());
+            let in_turn = |turn| among.iter().cycle().skip(turn % among.len());
             return turns.map(|turn| in_turn(turn).take(replicas).copied().collect()).collect();
         }
-        let mut loads = self.loads(&|_| true);
+        let mut loads = self.loads(&|node| among.contains(&node));
         let with_room = |turn: usize| {
             let mut nodes = Vec::new();
             let witnesses = usize::from(contract.witness.is_some());
@@ -89,7 +145,7 @@ impl Catalog {
 
     /// One more partition, for keys that are split off. It has no name yet.
     pub(super) fn place(&mut self, contract: &Contract, replicas: usize) -> Partition {
-        let nodes = self.next_nodes(contract, 1, replicas).concat();
+        let nodes = self.next_nodes(contract, (1, replicas), &self.nodes).concat();
         self.seat(contract, String::new(), &nodes)
     }
 

@@ -3,7 +3,7 @@
 use super::keyspace::text;
 use super::{Busy, Owner, What};
 use crate::api::ConnId;
-use crate::catalog::{CATALOG_GROUP, Change, DEFAULT_GROUP, Served};
+use crate::catalog::{CATALOG_GROUP, Change, Served};
 use crate::contract;
 use crate::machine::LIFTED;
 use crate::message::GroupId;
@@ -36,6 +36,12 @@ impl Node {
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
         Ok(())
+    }
+
+    /// Those that could take replicas, if they answered.
+    pub(super) fn silent_nodes(&self, now: Now) -> Vec<NodeId> {
+        let others = self.catalog().nodes().iter().copied().filter(|it| *it != self.identity.node);
+        others.filter(|node| !self.answers(now, *node)).collect()
     }
 
     /// Those after WITHOUT, unless this node knows better, or nothing.
@@ -110,9 +116,7 @@ impl Node {
             )));
         }
         let change = if self.level >= crate::level::RESIZE {
-            let others =
-                self.catalog().nodes().iter().copied().filter(|it| *it != self.identity.node);
-            let silent = others.filter(|node| !self.answers(now, *node)).collect();
+            let silent = self.silent_nodes(now);
             match self.level >= crate::level::AMEND {
                 true => Change::AlterAt {
                     name,
@@ -172,7 +176,8 @@ impl Node {
     /// Scripts in `default` get back the prefixes of keyspaces that were dropped or refused. Any replica may say so, at
     /// any time: a later keyspace of that name has a later epoch.
     fn lift_fences(&mut self, now: Now, out: &mut Effects<Node>) {
-        let keys = self.groups.get(&DEFAULT_GROUP).and_then(|it| it.machine.keys());
+        let group = self.catalog().default_group();
+        let keys = self.groups.get(&group).and_then(|it| it.machine.keys());
         let Some(keys) = keys.filter(|_| self.level >= crate::level::LIFT) else { return };
         let catalog = self.catalog();
         let is_over = |(name, epoch): &(&str, u64)| {
@@ -182,7 +187,7 @@ impl Node {
         let is_new = |it: &Operation| self.gateway.ops.values().all(|op| op.operation != *it);
         let lifts: Vec<_> = keys.fences.iter().filter(is_over).map(lift).filter(is_new).collect();
         for lift in lifts {
-            self.request(now, DEFAULT_GROUP, (Owner::Nobody, true, lift), out);
+            self.request(now, group, (Owner::Nobody, true, lift), out);
         }
     }
 

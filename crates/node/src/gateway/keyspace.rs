@@ -1,55 +1,16 @@
-//! KEYSPACE, and how a declaration is carried through so that no acknowledged write becomes unreachable.
-//!
-//! 1. The catalog announces the name under a new epoch: from then on no gateway that knows it sends keys with
-//!    that prefix anywhere.
-//! 2. The catalog's leader has every active group that may hold such keys commit a fence: gateways that do not know
-//!    the epoch yet are refused there, so from the fence on no key with the prefix appears.
-//! 3. It counts the keys that have the prefix; only now, when their number cannot grow.
-//! 4. The catalog activates the keyspace, or refuses it with the count.
-//!
-//! If the leader fails in between, the next one starts again at 2; every step may be repeated.
-//!
-//! Such keys may be in `default`, in the `db<number>` of SELECT, and in a declared keyspace that somebody selected to
-//! use keys with other prefixes in it. The latter is rare, and is told to the catalog before the first such key is
-//! looked at (`mix`): whoever routes one there knows of that epoch, and so of every declaration before it; and those
-//! that come later fence the keyspace. All other keyspaces are pure, and a declaration costs nothing there.
+//! KEYSPACE, and connections that wait for the catalog. The catalog's leader does the rest (`declare`).
 
 use super::pump::Known;
 use super::route::Route;
-use super::{Busy, Owner, What};
+use super::{Busy, What};
 use crate::api::ConnId;
-use crate::catalog::{CATALOG_GROUP, Change, Keyspace, Refusal};
+use crate::catalog::{CATALOG_GROUP, Change, Keyspace};
 use crate::contract::{self, Contract};
-use crate::machine::CLOSED;
-use crate::message::GroupId;
-use crate::proposal::{Operation, Outcome};
-use crate::quorum::is_leaderless;
+use crate::proposal::Operation;
 use crate::state::Node;
-use alloc::collections::VecDeque;
 use protocol::Effects;
 use stdx::{Instant, Now};
 use wire::resp::{Args, Reply};
-
-/// A keyspace on its way, driven by the catalog's leader.
-#[derive(Clone, Debug)]
-pub(crate) struct Declaration {
-    epoch: u64,
-    /// Groups not yet done with; the first is being fenced, then counted.
-    groups: VecDeque<(GroupId, String)>,
-    step: Step,
-    found: u64,
-    /// The one request under way: answers to any other are of an earlier attempt.
-    op: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
-    /// Of a keyspace that is dropped: its own groups are closed.
-    Close,
-    Fence,
-    Count,
-    Decide,
-}
 
 impl Node {
     /// KEYSPACE CREATE | ALTER | DROP | MOVE | LEADER | SPLIT | MERGE | PLACE | TOP | LIST | SHOW | EXPLAIN.
@@ -185,6 +146,10 @@ impl Node {
             // Once it is announced keys with its prefix wait for the count, and that for the whole copy.
             return self.wait_for_catalog(now, id, commands);
         }
+        let change = match self.silent_nodes(now) {
+            silent if silent.is_empty() || self.level < crate::level::CREATE_WITHOUT => change,
+            silent => change.without(silent),
+        };
         self.wait(now, id, What::Announce { name, implicit }, commands);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);
@@ -285,7 +250,11 @@ impl Node {
                 What::Epoch { epoch, .. } => (self.catalog().epoch >= *epoch).then_some(Ok(None)),
                 What::Level(level) => (self.level >= *level).then_some(Ok(None)),
                 What::Gone { name, epoch } => {
-                    let there = self.catalog().get(name).is_some_and(|it| it.epoch == *epoch);
+                    let is_renewed = |it: &Keyspace| name == "default" && !it.active;
+                    let there = self
+                        .catalog()
+                        .get(name)
+                        .is_some_and(|it| it.epoch == *epoch || is_renewed(it));
                     (!there && self.catalog().epoch > *epoch).then_some(Ok(Some(false)))
                 }
                 What::Known { epoch, .. } => {
@@ -331,150 +300,6 @@ impl Node {
                 refusal.keys, refusal.holder
             )))
         })
-    }
-
-    /// On the catalog's leader: takes up every declaration that is under way, drops them elsewhere.
-    pub(crate) fn drive_declarations(&mut self, now: Now, out: &mut Effects<Node>) {
-        if !self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading()) {
-            self.gateway.declarations.clear();
-            return;
-        }
-        let pending: Vec<(String, u64)> = self
-            .catalog()
-            .iter()
-            .filter(|k| !k.active)
-            .map(|k| (k.name.clone(), k.epoch))
-            .collect();
-        let mut declarations = core::mem::take(&mut self.gateway.declarations);
-        declarations.retain(|name, declaration| {
-            let there = |(group, _): &(GroupId, String)| !self.catalog().is_past(*group);
-            pending.iter().any(|(n, epoch)| n == name && *epoch == declaration.epoch)
-                && declaration.groups.iter().all(there)
-        });
-        self.gateway.declarations = declarations;
-        for (name, epoch) in pending {
-            let catalog = self.catalog();
-            let drops = catalog.is_dropping(&name);
-            // Keys that change hands could be counted nowhere.
-            let later = !drops && catalog.hides_keys();
-            if later || self.gateway.declarations.contains_key(&name) {
-                continue;
-            }
-            // Over quorums there is no log to close, and no key with the prefix of another (`route`).
-            let led =
-                catalog.partitions().filter(|(it, _)| !is_leaderless(it.contract.replication));
-            let all = led.filter(|(keyspace, _)| match drops {
-                true => keyspace.name == name,
-                false => keyspace.active && !catalog.is_pure(&keyspace.name),
-            });
-            let groups = all.map(|(k, partition)| (partition.group, k.name.clone())).collect();
-            let step = if drops { Step::Close } else { Step::Fence };
-            let declaration = Declaration { epoch, groups, step, found: 0, op: 0 };
-            self.gateway.declarations.insert(name.clone(), declaration);
-            self.declaration_request(now, &name, None, out);
-        }
-    }
-
-    /// Makes the next request of a declaration.
-    fn declaration_request(
-        &mut self,
-        now: Now,
-        name: &str,
-        cursor: Option<u64>,
-        out: &mut Effects<Node>,
-    ) {
-        let Some(declaration) = self.gateway.declarations.get_mut(name) else { return };
-        let epoch = declaration.epoch;
-        let (group, write, operation) = match (declaration.groups.front(), declaration.step) {
-            (Some((group, _)), Step::Close) => {
-                (*group, true, Operation::Fence { name: CLOSED.into(), epoch })
-            }
-            (None, Step::Close) => {
-                let change = Change::Dropped { name: name.into(), epoch };
-                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
-            }
-            (Some((group, _)), Step::Fence) => {
-                (*group, true, Operation::Fence { name: name.into(), epoch })
-            }
-            (Some((group, _)), Step::Count) => {
-                let cursor = cursor.unwrap_or(0);
-                (*group, false, Operation::CountPrefix { name: name.into(), cursor })
-            }
-            (holder, _) => {
-                let keys = declaration.found;
-                let change = match holder {
-                    Some((_, holder)) if keys > 0 => Change::Refuse {
-                        name: name.into(),
-                        refusal: Refusal { epoch, keys, holder: holder.clone() },
-                    },
-                    _ => Change::Activate { name: name.into(), epoch },
-                };
-                declaration.step = Step::Decide;
-                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
-            }
-        };
-        let owner = Owner::Declaration(name.into());
-        // The answer may come before the number is known here: it is the next one given out.
-        declaration.op = self.gateway.next + 1;
-        self.request(now, group, (owner, write, operation), out);
-    }
-
-    /// The drop of a keyspace does not wait for this group, now or later.
-    pub(crate) fn count_as_closed(&mut self, now: Now, group: GroupId, out: &mut Effects<Node>) {
-        for it in self.gateway.declarations.values_mut().filter(|it| it.step == Step::Close) {
-            if it.groups.front().is_some_and(|(id, _)| *id == group) {
-                let asked = it.op;
-                return self.resolve(now, asked, Outcome::Done(Vec::new()), out);
-            }
-            it.groups.retain(|(id, _)| *id != group);
-        }
-    }
-
-    /// A request of a declaration is answered.
-    pub(crate) fn declaration_step(
-        &mut self,
-        now: Now,
-        (name, number): (&str, u64),
-        outcome: Outcome,
-        out: &mut Effects<Node>,
-    ) {
-        let Some(declaration) = self.gateway.declarations.get_mut(name) else { return };
-        if declaration.op != number {
-            return; // Of an earlier attempt.
-        }
-        let mut cursor = None;
-        match (declaration.step, outcome) {
-            (Step::Close, Outcome::Done(_)) => {
-                if declaration.groups.pop_front().is_none() {
-                    return; // The catalog has moved; it is dropped there.
-                }
-            }
-            (Step::Fence, Outcome::Done(_)) => declaration.step = Step::Count,
-            (Step::Count, Outcome::Done(replies)) => {
-                let (Some(Reply::Int(count)), Some(Reply::Bulk(digits))) =
-                    (replies.first(), replies.get(1))
-                else {
-                    return; // Not a count: nothing is concluded from it, and the next leader asks again.
-                };
-                declaration.found += count.unsigned_abs();
-                let next = text(digits).parse().unwrap_or(0);
-                if next != 0 {
-                    cursor = Some(next); // The count goes on to the end, so that the refusal names it.
-                } else if declaration.found == 0 {
-                    declaration.groups.pop_front();
-                    declaration.step = Step::Fence;
-                } else {
-                    declaration.step = Step::Decide;
-                }
-            }
-            (Step::Decide, Outcome::Done(_)) => return, // The catalog has moved; it is dropped there.
-            // Nothing of this waits in its group; and what was not done is done anew.
-            (
-                _,
-                Outcome::Waits | Outcome::Stale(_) | Outcome::Forgotten | Outcome::NotLeader(_),
-            ) => {}
-        }
-        self.declaration_request(now, name, cursor, out);
     }
 }
 

@@ -2,7 +2,6 @@
 //! does not know is answered with NOSCRIPT, upon which clients send the text. A group is always sent the text.
 
 use super::pump::Known;
-use crate::catalog::DEFAULT_GROUP;
 use crate::message::GroupId;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
@@ -86,11 +85,11 @@ impl Node {
         let alone = home.is_none_or(|(keyspace, _)| keyspace.partitions.len() == 1);
         let name = home.map(|(keyspace, _)| keyspace.name.as_str());
         let is_own = || data::command_keys(&args).any(|key| data::keyspace_of(key) == name);
-        let reach = match (alone, group) {
-            (false, _) if self.level >= crate::level::OWN_TAGS && is_own() => Reach::TaggedOwn,
-            (false, _) => Reach::Tagged,
-            (true, DEFAULT_GROUP) => Reach::Free,
-            (true, _) => Reach::Near,
+        let reach = match alone {
+            false if self.level >= crate::level::OWN_TAGS && is_own() => Reach::TaggedOwn,
+            false => Reach::Tagged,
+            true if group == self.catalog().default_group() => Reach::Free,
+            true => Reach::Near,
         };
         reach.bound(&args).unwrap_or(args)
     }

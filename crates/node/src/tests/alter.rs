@@ -39,7 +39,10 @@ fn a_dropped_keyspace_is_gone_for_everybody() {
 fn what_cannot_be_dropped_is_refused_by_name() {
     let mut trio = Trio::new();
     for (line, expected) in [
-        ("KEYSPACE DROP default", "keyspace default cannot be dropped: FLUSHDB empties it"),
+        (
+            "KEYSPACE DROP default",
+            "keyspace default cannot be dropped unless it has lost a majority: FLUSHDB empties it",
+        ),
         ("KEYSPACE DROP nothing", "no such keyspace: nothing"),
     ] {
         assert_eq!(trio.run(0, 1, &[line]), format!("-ERR {expected}"));

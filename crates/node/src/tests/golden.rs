@@ -79,6 +79,7 @@ fn operations() -> Vec<(&'static str, Operation)> {
     .chain(nodes())
     .chain(cuts())
     .chain(waits())
+    .chain(around_the_silent())
     .collect()
 }
 
@@ -233,6 +234,15 @@ fn cuts() -> Vec<(&'static str, Operation)> {
         ),
         ("drop without", drop_without()),
     ]
+}
+
+fn around_the_silent() -> [(&'static str, Operation); 2] {
+    let silent = || vec![NodeId(2)];
+    let all = [
+        ("create without", pure().without(silent())),
+        ("renew", Change::Renew { epoch: 5, silent: silent() }),
+    ];
+    all.map(|(name, change)| (name, Operation::Catalog(Box::new(change))))
 }
 
 fn drop_without() -> Operation {

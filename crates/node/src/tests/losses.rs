@@ -26,6 +26,8 @@ const CONTRACTS: [(&str, usize); 9] = [
 ];
 
 struct Trial {
+    /// The keyspace that it is about.
+    name: &'static str,
     cluster: Cluster,
     prng: Prng,
     /// The operator's node comes first, then one that may be decommissioned, then those that are lost.
@@ -46,7 +48,7 @@ impl Trial {
     }
 
     fn write(&mut self) {
-        let key = format!("q:{:03}.{}", self.prng.below(KEYS), self.cluster.now());
+        let key = format!("{}:{:03}.{}", self.name, self.prng.below(KEYS), self.cluster.now());
         let value = key.repeat(40);
         if self.says(&format!("SET {key} {value}")) == "+OK" {
             self.acknowledged.insert(key, value);
@@ -58,7 +60,7 @@ impl Trial {
     }
 
     fn some_move(&mut self) -> String {
-        let partition = self.catalog().get("q").expect("declared").partitions[0].clone();
+        let partition = self.catalog().get(self.name).expect("declared").partitions[0].clone();
         let mut to: Vec<u64> = partition.serving().iter().map(|it| it.1.0).collect();
         for _ in 0..=self.prng.below(2) {
             let free: Vec<u64> = (1..=NODES as u64).filter(|it| !to.contains(it)).collect();
@@ -72,8 +74,8 @@ impl Trial {
     /// Its answer is not waited for: it is said at a node that is about to be lost.
     fn begin_something(&mut self, at: usize, contract: &str) {
         let line = match self.prng.below(12) {
-            0 | 1 => "KEYSPACE SPLIT q AT 010".into(),
-            2 | 3 => "KEYSPACE MERGE q AT 020".into(),
+            0 | 1 => format!("KEYSPACE SPLIT {} AT 010", self.name),
+            2 | 3 => format!("KEYSPACE MERGE {} AT 020", self.name),
             4 => "NODE REBALANCE".into(),
             5 => format!("KEYSPACE CREATE new {contract}"),
             6 => "KEYSPACE DROP old".into(),
@@ -140,15 +142,17 @@ impl Trial {
         ))
     }
 
-    /// Until no node holds anything of `q`. A move may have taken it out of harm's way.
+    /// Until no node holds anything of it. A move may have taken it out of harm's way: then a `default` stays.
     fn drop_without(&mut self, lost: [usize; 2]) -> Result<(), String> {
-        let partitions = self.catalog().get("q").expect("declared").partitions.clone();
+        let partitions = self.catalog().get(self.name).expect("declared").partitions.clone();
+        let plain = format!("KEYSPACE DROP {}", self.name);
         if self.prng.chance(1, 3) {
-            self.orders("KEYSPACE DROP q");
+            self.orders(&plain);
         }
-        let line = format!("KEYSPACE DROP q WITHOUT {},{}", lost[0] + 1, lost[1] + 1);
+        let line = format!("{plain} WITHOUT {},{}", lost[0] + 1, lost[1] + 1);
         self.cluster.ask(self.order[1], &line);
         self.restart_others(2);
+        self.cluster.pass(3_000); // Its answer shall not be taken for another's.
         for _ in 0..4 {
             self.cluster.pass(3_000);
             let cores = (0..NODES).filter(|n| !lost.contains(n)).map(|n| self.cluster.core(n));
@@ -158,14 +162,18 @@ impl Trial {
                     .any(|it| core.groups.contains_key(&it.group) || core.quorums.holds(it.group))
                     || core.damaged().next().is_some()
             };
-            if cores.filter(holds).count() == 0 && self.catalog().get("q").is_none() {
+            let is_gone = self.catalog().is_past(partitions[0].group);
+            if cores.filter(holds).count() == 0 && is_gone {
+                self.acknowledged.clear();
                 return Ok(());
             }
-            if self.says(&line).contains("has no replica") {
-                self.orders("KEYSPACE DROP q");
+            match self.says(&line) {
+                said if said.contains("has no replica") => self.orders(&plain),
+                said if said.contains("unless it has lost") && !is_gone => return Ok(()),
+                _ => {}
             }
         }
-        Err(format!("not dropped: {:?}", self.catalog().get("q")))
+        Err(format!("not dropped: {:?}", self.catalog().get(self.name)))
     }
 
     fn read_all(&mut self) -> Result<(), String> {
@@ -176,13 +184,15 @@ impl Trial {
     }
 }
 
-fn some_cluster(prng: &mut Prng, by_hand: bool) -> Cluster {
+fn some_cluster(prng: &mut Prng, by_hand: bool, default: &str) -> Cluster {
+    let contract = crate::contract::parse(&[default], 7).expect("a contract");
     let replace_after = (!by_hand).then_some(Duration::from_secs(5));
     let transfer_rate = *prng.pick(&[20_000, 1 << 30]);
     let zones = prng.pick(&[[""; NODES], ["a", "b", "c", "a", "b", "c", "d"]]);
     let detector = *prng.pick(&[crate::Detector::Swim, crate::Detector::Phi]);
     let snapshot_bytes = *prng.pick(&[4 << 10, 1 << 20]);
     cluster(zones, move |it| Config {
+        default_contract: Some(contract.clone()),
         detector,
         snapshot_bytes,
         rebalance: false,
@@ -195,12 +205,19 @@ fn some_cluster(prng: &mut Prng, by_hand: bool) -> Cluster {
 fn trial(seed: u64) -> Result<(), String> {
     let mut prng = Prng::new(seed);
     let ((contract, losses), by_hand) = (*prng.pick(&CONTRACTS), prng.chance(1, 2));
-    let cluster = some_cluster(&mut prng, by_hand);
+    let cluster = some_cluster(&mut prng, by_hand, CONTRACTS[0].0);
     let mut order = Vec::from_iter(0..NODES);
     prng.shuffle(&mut order);
     let (lost, replicas) = (order[2..][..losses].to_vec(), 2 * losses + 1);
-    let mut trial =
-        Trial { cluster, prng, order, replicas, acknowledged: BTreeMap::new(), story: Vec::new() };
+    let mut trial = Trial {
+        name: "q",
+        cluster,
+        prng,
+        order,
+        replicas,
+        acknowledged: BTreeMap::new(),
+        story: Vec::new(),
+    };
     for line in [
         &format!("KEYSPACE ALTER default REPLICATION raft N={replicas}"),
         &format!("KEYSPACE CREATE old {contract}"),
@@ -229,35 +246,38 @@ fn trial(seed: u64) -> Result<(), String> {
     ended.map_err(|why| format!("seed {seed}, {contract}\n{}\n{why}", trial.story.join("\n")))
 }
 
-/// Two owners of a partition of `q` are lost at once, of three or fewer.
-fn trial_beyond_repair(seed: u64) -> Result<(), String> {
+/// Two owners of a partition are lost at once, of three or fewer.
+fn trial_beyond_repair(name: &'static str, seed: u64) -> Result<(), String> {
     let mut prng = Prng::new(seed);
     let contract =
         if prng.chance(1, 6) { "REPLICATION raft N=2" } else { prng.pick(&CONTRACTS[..5]).0 };
     let by_hand = prng.chance(1, 2);
-    let mut cluster = some_cluster(&mut prng, by_hand);
-    let create = format!("KEYSPACE CREATE q {contract}");
-    for line in [
-        "SET kept 1",
-        "KEYSPACE ALTER default REPLICATION raft N=5",
-        &create,
-        "KEYSPACE SPLIT q AT 020",
+    let (default, q, kept) = match name {
+        "default" => (contract, CONTRACTS[5].0, "q:kept"),
+        _ => (CONTRACTS[5].0, contract, "kept"),
+    };
+    let mut cluster = some_cluster(&mut prng, by_hand, default);
+    for line in &[
+        format!("KEYSPACE CREATE q {q}"),
+        format!("SET {kept} 1"),
+        format!("KEYSPACE SPLIT {name} AT 020"),
     ] {
         cluster.does(line);
         cluster.comes_to_rest();
     }
     let mut owners =
-        prng.pick(&cluster.core(0).catalog().get("q").unwrap().partitions).members.clone();
+        prng.pick(&cluster.core(0).catalog().get(name).unwrap().partitions).members.clone();
     prng.shuffle(&mut owners);
     let lost = [0, 1].map(|nth| owners[nth].1.0 as usize - 1);
     let mut order: Vec<usize> = (0..NODES).filter(|n| !lost.contains(n)).collect();
     prng.shuffle(&mut order);
     order.splice(2..2, lost);
     let mut trial = Trial {
+        name,
         cluster,
         prng,
         order,
-        replicas: 5,
+        replicas: if name == "default" { 2 } else { 5 },
         acknowledged: BTreeMap::new(),
         story: Vec::new(),
     };
@@ -267,8 +287,10 @@ fn trial_beyond_repair(seed: u64) -> Result<(), String> {
     lost.iter().for_each(|n| trial.cluster.crash(*n));
     trial.cluster.pass(8_000);
     let ended = trial.drop_without(lost).and_then(|()| {
-        trial.acknowledged = BTreeMap::from([("kept".into(), "1".into())]);
+        trial.orders("ATOLL RESTORE OPEN default");
         trial.mend(&lost, by_hand)?;
+        trial.orders("SET anew 2");
+        trial.acknowledged.extend([(kept.into(), "1".into()), ("anew".into(), "2".into())]);
         trial.read_all()
     });
     trial.story.truncate(12);
@@ -282,7 +304,12 @@ fn nodes_that_are_lost_amid_any_change_are_replaced() {
 
 #[test]
 fn a_keyspace_that_is_lost_amid_any_change_is_dropped_and_its_nodes_can_go() {
-    on_seeds(trial_beyond_repair);
+    on_seeds(|seed| trial_beyond_repair("q", seed));
+}
+
+#[test]
+fn a_default_that_is_lost_amid_any_change_makes_way_for_a_new_one() {
+    on_seeds(|seed| trial_beyond_repair("default", seed));
 }
 
 #[expect(clippy::disallowed_methods, reason = "which seeds to run")]
