@@ -64,7 +64,7 @@ impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             OpenError::Table(reason) => f.write_str(reason),
-            OpenError::Log(error) => write!(f, "the log: {error}"),
+            OpenError::Log(error) => error.fmt(f),
             OpenError::Record(at, error) => write!(
                 f,
                 "record {} of the log: {error}; was the folder written by a newer version?",
@@ -77,7 +77,7 @@ impl fmt::Display for OpenError {
             OpenError::Damaged(place) => write!(
                 f,
                 "the log is damaged at {place}, where it says what this node is and holds: it cannot serve; \
-                 replace the node under a new id"
+                 if that file was taken away, put it back (never a peer's); else replace the node under a new id"
             ),
             OpenError::Level { level, speaks } => write!(
                 f,

@@ -21,3 +21,9 @@ pub(crate) fn can_spare(stream: &TcpStream) -> bool {
     let number = u64::from(stream.as_raw_fd().cast_unsigned());
     getrlimit(Resource::Nofile).current.is_none_or(|all| number < all - all / KEPT_PART)
 }
+
+/// How many files of tables may be open: half of what is kept.
+pub(crate) fn for_tables() -> usize {
+    let all = getrlimit(Resource::Nofile).current;
+    all.and_then(|all| usize::try_from(all / KEPT_PART / 2).ok()).unwrap_or(usize::MAX)
+}

@@ -36,6 +36,9 @@ pub struct FileDisk {
     /// The folder itself, whatever has its name now.
     own: File,
     files: BTreeMap<String, Arc<File>>,
+    most_open: usize,
+    /// Whether it has closed files for that: then one that is not open may have been.
+    has_closed: bool,
     /// What its [readers](Disk::reader) have found.
     pub(crate) chill: Arc<Chill>,
     /// If whole sectors are written past the page cache: the handles for it, `None` where the file system has no such
@@ -82,6 +85,7 @@ impl FileDisk {
         let io = |verb| move |e| FolderError::Io(folder.to_path_buf(), verb, e);
         let parent =
             folder.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let missing = parent.ancestors().take_while(|it| !it.exists()).count();
         std::fs::create_dir_all(parent).map_err(io("create"))?;
         // It will hold every value, and the hashes of passwords.
         std::fs::DirBuilder::new()
@@ -98,13 +102,19 @@ impl FileDisk {
             .open(&path)
             .map_err(io("lock"))?;
         lock.try_lock().map_err(|why| refused(folder, why))?;
-        lock.set_len(0).map_err(io("lock"))?;
-        writeln!(lock, "{}", std::process::id()).map_err(io("lock"))?;
+        let own = File::open(folder).map_err(io("open"))?;
+        is_alone(folder, own.try_lock())?;
+        // Only for a message: a full disk must not keep a node from starting.
+        let _ = lock.set_len(0).and_then(|()| writeln!(lock, "{}", std::process::id()));
         // The folder's own name must be durable too, or a first power failure takes the node with it.
-        File::open(parent).and_then(|p| p.sync_all()).map_err(io("sync the parent of"))?;
+        for above in parent.ancestors().take(missing + 1) {
+            sync_above(&own, &Path::new(".").join(above)).map_err(io("sync the parent of"))?;
+        }
         let folder = folder.to_path_buf();
         Ok(FileDisk {
-            own: File::open(&folder).map_err(io("open"))?,
+            own,
+            most_open: usize::MAX,
+            has_closed: false,
             folder,
             files: BTreeMap::new(),
             chill: Arc::default(),
@@ -121,6 +131,13 @@ impl FileDisk {
     #[must_use]
     pub fn direct(self) -> FileDisk {
         FileDisk { direct: Some(BTreeMap::new()), ..self }
+    }
+
+    /// Keeps no more files open than this, two at least. Only for files that are never synced: an error of the kernel's
+    /// writing may go unheard while one is closed.
+    #[must_use]
+    pub(crate) fn sparing(self, most_open: usize) -> FileDisk {
+        FileDisk { most_open: most_open.max(2), ..self }
     }
 
     /// Writes past the page cache if that can be done; false if nothing was written.
@@ -156,6 +173,10 @@ impl FileDisk {
     fn handle(&mut self, file: &str, create: bool) -> io::Result<&Arc<File>> {
         assert!(!file.contains('/') && file != LOCK, "not a name of a flat file: {file}");
         if !self.files.contains_key(file) {
+            if self.files.len() >= self.most_open {
+                self.files.extract_if(.., |_, it| Arc::strong_count(it) == 1).next();
+                self.has_closed = true;
+            }
             let opened = OpenOptions::new()
                 .read(true)
                 .write(true)
@@ -165,6 +186,23 @@ impl FileDisk {
             self.files.insert(file.to_owned(), Arc::new(opened));
         }
         Ok(&self.files[file])
+    }
+}
+
+/// The folder is locked as well as its file, which looks like one that is left over, and gets removed. Not every file
+/// system can do that.
+fn is_alone(folder: &Path, locked: Result<(), TryLockError>) -> Result<(), FolderError> {
+    match locked {
+        Err(why @ TryLockError::WouldBlock) => Err(refused(folder, why)),
+        Ok(()) | Err(TryLockError::Error(_)) => Ok(()),
+    }
+}
+
+/// Syncs a folder above the `own` one; if it may only be passed through, the whole file system.
+fn sync_above(own: &File, above: &Path) -> io::Result<()> {
+    match File::open(above) {
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => Ok(rustix::fs::syncfs(own)?),
+        opened => opened?.sync_all(),
     }
 }
 
@@ -246,6 +284,10 @@ impl Disk for FileDisk {
     }
 
     fn reader(&mut self, file: &str) -> Option<ReadAt> {
+        if self.files.values().filter(|it| Arc::strong_count(it) > 1).count() >= self.most_open / 2
+        {
+            return None; // A reader keeps its file open.
+        }
         let handle = Arc::clone(self.handle(file, true).ok()?); // The first write will say why not.
         let (chill, file) = (Arc::clone(&self.chill), self.folder.join(file).display().to_string());
         Some(Box::new(move |offset, into| {
@@ -285,6 +327,9 @@ impl Disk for FileDisk {
     /// The name goes at once, the blocks [afterwards](trash). Not so of a file that was never opened, as the tables of
     /// an earlier life: a start needs their room.
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
+        if self.has_closed {
+            unless_gone(self.handle(file, false).map(drop)).map_err(self.failed("remove", file))?;
+        }
         let direct = self.direct.as_mut().and_then(|handles| handles.remove(file)).flatten();
         let last = self.files.remove(file).or(direct.map(Arc::new));
         let path = self.folder.join(file);

@@ -18,9 +18,7 @@ pub(crate) fn report(event: Event) {
         Event::MessageDamaged { peer, keyspace, reason } => {
             error!(%peer, keyspace, reason, "damaged on its way: dropped");
         }
-        Event::TornTail { place } => {
-            warn!(place, "cut off a write that a crash interrupted; it was never acknowledged");
-        }
+        Event::TornTail { place } => torn_tail(&place),
         Event::Diverged { keyspace, index } => {
             error!(
                 keyspace,
@@ -80,6 +78,13 @@ fn led(keyspace: &str, term: u64, leader: Option<NodeId>) {
         Some(leader) => info!(keyspace, term, %leader, "leader"),
         None => info!(keyspace, term, "no leader known"),
     }
+}
+
+fn torn_tail(place: &str) {
+    warn!(
+        place,
+        "cut off a write that a crash interrupted; it was never acknowledged, unless the file was damaged or cut later"
+    );
 }
 
 fn copy_ended(keyspace: &str) {

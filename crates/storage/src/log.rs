@@ -241,7 +241,7 @@ impl<D: Disk> Log<D> {
 
     /// Begins the next segment, with room for at least `size` bytes.
     fn roll(&mut self, size: u64) -> Result<(), LogError> {
-        let slot = self.slots.take(&mut self.disk, size)?;
+        let (slot, len) = self.slots.take(&mut self.disk, size)?;
         let previous = self.segments.back().map_or(0, |last| last.slot);
         self.sequence += 1;
         self.segments.push_back(Segment {
@@ -250,6 +250,7 @@ impl<D: Disk> Log<D> {
             previous,
             size: size.max(self.slots.segment_bytes()),
             used: 0,
+            len,
             first: self.next,
             end: self.next,
         });

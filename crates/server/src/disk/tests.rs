@@ -36,6 +36,8 @@ fn two_owners_of_one_folder_are_refused_with_path_and_pid() {
     let text = FileDisk::open(dir.path()).unwrap_err().to_string();
     assert!(text.contains(&dir.path().display().to_string()), "{text}");
     assert!(text.contains(&format!("process {}", std::process::id())), "{text}");
+    std::fs::remove_file(dir.path().join(LOCK)).unwrap();
+    assert!(Untouched::open(dir.path()).is_err() && FileDisk::open(dir.path()).is_err());
     drop(first);
     FileDisk::open(dir.path()).unwrap();
 }
@@ -192,4 +194,20 @@ fn nothing_is_written_into_a_folder_that_has_taken_the_name() {
     let mut disk = FileDisk::open(&folder).unwrap();
     std::fs::rename(&folder, dir.path().join("old")).and(std::fs::create_dir(&folder)).unwrap();
     assert!(disk.write_at("wal", 0, b"abc").unwrap_err().reason.contains("replaced"));
+}
+
+#[test]
+fn many_files_are_used_with_few_descriptors() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut disk = FileDisk::open(dir.path()).unwrap().sparing(6);
+    let readers: Vec<_> = (0..20).filter_map(|n| disk.reader(&n.to_string())).collect();
+    (0..20).for_each(|n| disk.write_at(&n.to_string(), 0, &[n]).unwrap());
+    assert_eq!((readers.len(), disk.files.len()), (3, 6));
+    for n in 0..20 {
+        let mut into = [0xff];
+        disk.read_at(&n.to_string(), 0, &mut into).unwrap();
+        assert_eq!(into, [n]);
+    }
+    (0..20).for_each(|n| disk.remove(&n.to_string()).unwrap());
+    assert_eq!(disk.list().unwrap(), []);
 }

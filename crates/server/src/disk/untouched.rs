@@ -1,6 +1,6 @@
 //! The folder of a stopped node, for one who must leave it as it is: it may be all that is left of a cluster.
 
-use super::{FolderError, LOCK, SECTOR, files_in, refused};
+use super::{FolderError, LOCK, SECTOR, files_in, is_alone, refused};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
@@ -16,6 +16,7 @@ pub struct Untouched {
     unreadable: BTreeSet<(String, u64)>,
     /// No node starts here meanwhile. A copy may have none.
     _lock: Option<File>,
+    _own: File,
 }
 
 impl Untouched {
@@ -24,7 +25,9 @@ impl Untouched {
         std::fs::read_dir(folder).map_err(|e| FolderError::Io(folder.into(), "read", e))?;
         let lock = File::open(folder.join(LOCK)).ok();
         lock.iter().try_for_each(File::try_lock_shared).map_err(|why| refused(folder, why))?;
-        Ok(Untouched { folder: folder.into(), unreadable: BTreeSet::new(), _lock: lock })
+        let own = File::open(folder).map_err(|e| FolderError::Io(folder.into(), "read", e))?;
+        is_alone(folder, own.try_lock_shared())?;
+        Ok(Untouched { folder: folder.into(), unreadable: BTreeSet::new(), _lock: lock, _own: own })
     }
 
     /// File and offset of each sector that was read as zeros. At the end of a log nothing else tells of them.

@@ -38,6 +38,11 @@ pub enum LogError {
         /// Where it was.
         file: String,
     },
+    /// The newest segment and one before it hold the same positions. Nothing was changed.
+    Overlap {
+        /// The one before, and the newest.
+        files: [String; 2],
+    },
     /// An earlier call failed.
     Stopped,
 }
@@ -69,6 +74,11 @@ impl fmt::Display for LogError {
                 "log: {file} held the newest records, and is gone, damaged or an older copy: put it back, or replace \
                  the node. A cluster of one node may go on without those writes: remove the file `{}`",
                 super::anchor::FILE
+            ),
+            LogError::Overlap { files: [older, newest] } => write!(
+                f,
+                "log: {older} reaches into {newest}: one of them is of another log. Nothing was changed: move that \
+                 one out of the folder. A peer's file never stands in for a missing one"
             ),
             LogError::Stopped => write!(f, "log: stopped after an earlier error"),
         }

@@ -80,14 +80,14 @@ pub(super) fn open<D: Disk>(
         items.iter_mut().for_each(|item| item.found.whole = true);
     }
     let mut walk = Walk::new(&files, &items, config.planted);
+    let anchor = Anchor::read(&mut disk).unwrap_or_default();
+    let mut goes_on = true;
     for item in &items {
-        if !walk.step(item) {
-            break;
-        }
+        walk.leads_up_to(anchor, item)?;
+        goes_on = goes_on && walk.step(item);
     }
     assert!(walk.next >= walk.durable, "the header that claims it is durable stands after it");
     let sequence = items.last().map_or(0, |item| item.header().segment);
-    let anchor = Anchor::read(&mut disk).unwrap_or_default();
     let missed = anchor.missed(sequence);
     if let Some(file) = missed.clone().filter(|_| !config.may_be_short) {
         return Err(LogError::Missing { file });
@@ -128,6 +128,16 @@ impl<'a> Walk<'a> {
             proofs: Vec::new(),
             torn: None,
             planted,
+        }
+    }
+
+    /// A segment that was synced is not to be erased as the remains of an older life: if the walk is past its
+    /// begin, it has come through a file of another log.
+    fn leads_up_to(&self, anchor: Anchor, item: &Item) -> Result<(), LogError> {
+        let begins = (item.slot, item.place()) == (anchor.slot, (anchor.sequence, 0));
+        match self.tail.filter(|_| begins && item.header().first < self.next) {
+            Some(tail) => Err(LogError::Overlap { files: [tail.slot, item.slot].map(slots::name) }),
+            None => Ok(()),
         }
     }
 
@@ -186,6 +196,7 @@ impl<'a> Walk<'a> {
                 previous: header.previous,
                 size: item.file_len / SECTOR * SECTOR,
                 used: 0,
+                len: item.file_len,
                 first: header.first,
                 end: header.first,
             });

@@ -47,21 +47,35 @@ pub(super) struct Pass {
 }
 
 impl<D: Disk> Log<D> {
-    /// Looks whether all files still have their names: one that somebody has removed is written and read as before, and
-    /// missed at the next start. Answers whether [`Log::scrub`] has a flaw to tell of.
+    /// Looks whether all files still have their names and lengths: one that somebody has removed or cut is written as
+    /// before, and missed at the next start. Answers whether [`Log::scrub`] has a flaw to tell of.
     pub fn call_roll(&mut self) -> bool {
         let Ok(files) = self.disk.list() else { return self.flaw.is_some() };
-        let lacks = |name: &str| files.binary_search_by(|(file, _)| (**file).cmp(name)).is_err();
+        let find = |name: &str| files.binary_search_by(|(file, _)| (**file).cmp(name)).ok();
+        let lacks = |name: &str| find(name).is_none();
         let is_missing = |slot| lacks(&slots::name(slot));
         self.slots.forget_missing(&mut self.disk, is_missing);
         if self.anchor.take_if(|_| lacks(anchor::FILE)).is_some() {
             let _ = self.disk.remove(anchor::FILE); // Closes it.
         }
         // To do without the newest of them is to do without all.
-        for segment in self.segments.iter_mut().rev().filter(|it| is_missing(it.slot)) {
+        for segment in self.segments.iter_mut().rev() {
+            let file = slots::name(segment.slot);
+            let (offset, reason) = match find(&file).map(|nth| files[nth].1) {
+                None => (0, "it was removed or replaced"),
+                Some(len) if len < segment.len.max(segment.used) => (len, "it was cut short"),
+                Some(len) => {
+                    segment.len = len;
+                    continue;
+                }
+            };
             segment.condemn();
-            let (file, reason) = (slots::name(segment.slot), "it was removed or replaced".into());
-            self.flaw.get_or_insert(Flaw { file, offset: 0, reason, before: segment.end });
+            self.flaw.get_or_insert(Flaw {
+                file,
+                offset,
+                reason: reason.into(),
+                before: segment.end,
+            });
         }
         self.flaw.is_some()
     }

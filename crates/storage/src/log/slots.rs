@@ -18,6 +18,8 @@ pub(super) struct Segment {
     pub(super) previous: u32,
     pub(super) size: u64,
     pub(super) used: u64,
+    /// The longest that its file was seen to be.
+    pub(super) len: u64,
     pub(super) first: Position,
     pub(super) end: Position,
 }
@@ -159,18 +161,22 @@ impl Slots {
     }
 
     /// A slot for a segment of at least `size` bytes. If none is ready, its file grows with what is appended: no
-    /// commit waits for a whole segment of zeros.
-    pub(super) fn take<D: Disk>(&mut self, disk: &mut D, size: u64) -> Result<u32, LogError> {
+    /// commit waits for a whole segment of zeros. With the length of that file.
+    pub(super) fn take<D: Disk>(
+        &mut self,
+        disk: &mut D,
+        size: u64,
+    ) -> Result<(u32, u64), LogError> {
         if size > self.segment_bytes {
             self.folder_dirty = true;
             self.highest += 1;
-            return Ok(self.highest);
+            return Ok((self.highest, 0));
         }
         if self.ready.is_empty() {
             self.prepare(disk)?;
         }
         let begun = self.filling.take_if(|_| self.ready.is_empty());
-        Ok(begun.map_or_else(|| self.ready.remove(0), |(slot, _)| slot))
+        Ok(begun.unwrap_or_else(|| (self.ready.remove(0), self.segment_bytes)))
     }
 
     /// Writes and syncs one piece of zeros ahead, if any is missing.

@@ -330,3 +330,19 @@ fn find(disk: &mut SimDisk, record: &Record) -> (String, u64) {
     });
     place.map(|(file, at)| (file, at as u64)).expect("it was written")
 }
+
+/// Its positions go beyond those of the newest segment, which then looks like the remains of an older life.
+#[test]
+fn a_longer_file_of_another_log_costs_no_record_of_this_one() {
+    let (mut other, _, _) = open(SimDisk::new(), config(SEGMENT)).unwrap();
+    other.append(&batch(&mut Prng::new(0), Position(0), 20, 10)).unwrap();
+    other.append(&batch(&mut Prng::new(1), Position(20), 1, 10)).unwrap();
+    let mut own = batches(7, false);
+    own.write_at("wal-000001", 0, &other.disk().content("wal-000001").unwrap()).unwrap();
+    let files = ["wal-000001", "wal-000002"].map(String::from);
+    let overlap = LogError::Overlap { files };
+    assert_eq!(open(own.clone(), config(SEGMENT)).unwrap_err(), overlap);
+    // It was copied while it was written.
+    own.write_at("wal-000001", other.live_bytes() - 512 + 100, &[0xaa; 400]).unwrap();
+    assert_eq!(open(own, config(SEGMENT)).unwrap_err(), overlap);
+}

@@ -132,3 +132,15 @@ fn the_roll_call_misses_whichever_file_is_removed() {
     }
     assert_eq!(flaws, sound.segments());
 }
+
+#[test]
+fn the_roll_call_finds_a_file_that_was_cut_and_has_grown_again() {
+    let (mut log, _, _) = open(SimDisk::new(), config(SEGMENT)).unwrap();
+    write(&mut log, 1, 40);
+    log.disk_mut().remove("wal-000001").unwrap();
+    write(&mut log, 1, 40);
+    assert!(log.call_roll());
+    let flaw = pass(&mut log).unwrap_err();
+    assert_eq!(flaw.reason, "it was cut short");
+    heals(log, &flaw);
+}
