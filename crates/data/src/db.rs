@@ -264,8 +264,10 @@ impl Db {
     /// and EXEC would look untouched.
     pub fn modified(&self, key: &[u8], now_ms: u64) -> u64 {
         const ABSENT: u64 = 1 << 62;
-        let entry = self.get(key).filter(|entry| !entry.is_due(now_ms));
-        entry.map_or(ABSENT | self.removals()[bucket(key)], |entry| entry.modified)
+        let stored = self.get(key);
+        let is_as_removed = stored.is_some() && self.edition() >= stdx::Edition::Fifth;
+        let absent = ABSENT | (self.removals()[bucket(key)] + u64::from(is_as_removed));
+        stored.filter(|entry| !entry.is_due(now_ms)).map_or(absent, |entry| entry.modified)
     }
 
     /// How many keys were removed so far: part of the replicated state, beside the entries.
@@ -310,7 +312,7 @@ impl Db {
             self.note(&key, Change::Expired);
             if let Some(old) = self.table.remove(&key) {
                 self.note_expiry(&key, &old.entry);
-                self.sizes.resize(&key, old.entry.value.logical_len(), 0);
+                self.sizes.remove(&key, old.entry.value.logical_len());
                 self.sum.take(&key, old.weight, false);
                 self.remains.take(old.entry.value);
             }
@@ -357,7 +359,7 @@ impl Db {
         self.keep(key);
         self.note_size(key, &entry);
         self.growth.add(key, &entry.value);
-        self.sizes.resize(key, 0, entry.value.logical_len());
+        self.sizes.add(key, entry.value.logical_len());
         let (expiry, weight) = (entry.expiry, self.sum.weigh(key, &entry));
         let old = self.table.insert(key, Kept { entry, weight });
         self.sum.add(key, weight);
@@ -365,7 +367,7 @@ impl Db {
             self.sum.take(key, old.weight, true);
             self.note_size(key, &old.entry);
             self.growth.take(key, &old.entry.value);
-            self.sizes.resize(key, old.entry.value.logical_len(), 0);
+            self.sizes.remove(key, old.entry.value.logical_len());
         } else if self.is_ordered(key) {
             self.ordered.insert(Bytes::from(key));
         }
@@ -395,7 +397,7 @@ impl Db {
         self.sum.take(key, weight, false);
         self.note_size(key, &old);
         self.growth.take(key, &old.value);
-        self.sizes.resize(key, old.value.logical_len(), 0);
+        self.sizes.remove(key, old.value.logical_len());
         self.removed(key);
         if let Some(at) = old.expiry {
             self.expiries.remove(at, key);

@@ -6,6 +6,7 @@ use crate::entry::Entry;
 use crate::spec::command_keys;
 use crate::store::Store;
 use crate::view::{KEYS_LIMIT, SCAN_LIMIT};
+use stdx::Edition;
 use storage::{Needs, Stretch, Ticket};
 use wire::resp::Args;
 use wire::{Reader, Wire};
@@ -70,13 +71,14 @@ impl Db {
     }
 
     /// What [`Db::prepare`] would load at `now_ms` if nothing were in memory: the same on every replica.
-    pub fn burden(&self, needs: Needs, now_ms: u64) -> Burden {
+    pub fn burden(&self, needs: Needs, now_ms: u64, edition: Edition) -> Burden {
         let Needs { keys, mut stretches } = self.padded(needs, now_ms, usize::MAX);
         let mut burden = self.sizes.burden(keys.iter().map(Vec::as_slice));
         stretches.sort_unstable();
         stretches.dedup();
         for stretch in stretches {
-            let bytes = OUTLINE * stretch.count.min(self.len());
+            let long = if edition < Edition::Fifth { 0 } else { self.sizes.of_keys(stretch.count) };
+            let bytes = OUTLINE * stretch.count.min(self.len()) + long;
             (burden.bytes, burden.longest) = (burden.bytes + bytes, burden.longest.max(bytes));
         }
         burden

@@ -185,7 +185,7 @@ impl Db {
         }
         let weight = self.sum.weigh(&key, &entry);
         self.sum.add(&key, weight);
-        self.sizes.resize(&key, 0, entry.value.logical_len());
+        self.sizes.add(&key, entry.value.logical_len());
         if let Some(at) = entry.expiry {
             self.expiries.insert(at, key);
         }

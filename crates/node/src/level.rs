@@ -39,7 +39,8 @@
 //! | 20 | nodes tell each other that their disks are short of room |
 //! | 21 | and how much those could hold |
 //! | 22 | a keyspace is dropped without nodes that are lost; N is counted anew after a merge |
-//! | 23 | a `default` that is lost is dropped for a new one; declarations go around nodes that are down |
+//! | 23 | a `default` that is lost is dropped for a new one; declarations go around nodes that are down; |
+//! | | entries of the fifth edition |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -62,7 +63,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         ..STRICT => Edition::First,
         STRICT => Edition::Second,
         18 => Edition::Third,
-        _ => Edition::Fourth,
+        19..=22 => Edition::Fourth,
+        _ => Edition::Fifth,
     }
 }
 
@@ -257,7 +259,7 @@ impl Node {
     }
 
     /// All nodes but those that were only invited.
-    fn started(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn started(&self) -> impl Iterator<Item = NodeId> {
         let invited = |it: &Registered| it.standing == Standing::Invited;
         let nodes = self.cluster.nodes.iter();
         nodes.filter(move |(_, it)| !invited(it)).map(|(node, _)| node)

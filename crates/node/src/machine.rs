@@ -385,6 +385,12 @@ impl Machine {
                 keys.tally(cx, (keyspace, beside), *at).map(Outcome::Done)
             }
             Operation::Modified(names) => {
+                let is_settled = |key: &Bytes| {
+                    keys.db.modified(key, now_ms) == keys.db.modified(key, committed_ms)
+                };
+                if !names.iter().all(is_settled) {
+                    return Err(NotYet::Due); // By the next leader's clock it may live.
+                }
                 let modified = |key: &Bytes| Reply::int(keys.db.modified(key, now_ms));
                 Ok(Outcome::Done(names.iter().map(modified).collect()))
             }

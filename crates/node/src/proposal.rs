@@ -35,6 +35,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Second => 0x40,
         Edition::Third => 0x41,
         Edition::Fourth => 0x42,
+        Edition::Fifth => 0x43,
     }
 }
 

@@ -15,14 +15,17 @@ pub enum Edition {
     Third,
     /// Level 19: what an entry loads from disk is bounded, and the work that it does.
     Fourth,
+    /// Level 23: a SCAN ends after many keys that are due; long keys count towards what scans load; WATCH takes a key
+    /// that is due for one that was removed.
+    Fifth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 4] =
-        [Edition::First, Edition::Second, Edition::Third, Edition::Fourth];
+    pub const ALL: [Edition; 5] =
+        [Edition::First, Edition::Second, Edition::Third, Edition::Fourth, Edition::Fifth];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Fourth;
+    pub const NEWEST: Edition = Edition::Fifth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -4,6 +4,7 @@ use super::{integer, rows, syntax};
 use crate::spec::{Group, Run};
 use crate::view::{KEYS_LIMIT, SCAN_LIMIT, View};
 use crate::work::Work;
+use stdx::Edition;
 use wire::resp::{Args, Reply};
 
 rows! { Group::Generic;
@@ -113,13 +114,17 @@ pub(super) fn elements<const W: usize>(
 }
 
 /// COUNT counts the keys looked at, up to a limit if they are on disk; all keys of one hash are answered
-/// together.
+/// together. Those that are due have a limit of their own: millions may expire at once.
 fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut cursor = cursor(args, 1)?;
     let options = Options::parse(args, 2, true)?;
     let at_most = if db.misses() { SCAN_LIMIT as i64 } else { i64::MAX };
-    let (mut found, mut seen) = (Vec::new(), 0);
+    let count = options.count.min(at_most);
+    let most_due =
+        if db.edition() < Edition::Fifth { i64::MAX } else { count.max(SCAN_LIMIT as i64) };
+    let (mut found, mut seen, mut due) = (Vec::new(), 0, 0);
     loop {
+        let before = seen;
         cursor = db.scan(cursor, &mut |key, entry| {
             seen += 1;
             let typed = options
@@ -129,7 +134,8 @@ fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
                 found.push(Reply::bulk(key));
             }
         });
-        if cursor == 0 || seen >= options.count.min(at_most) {
+        due += i64::from(seen == before);
+        if cursor == 0 || seen >= count || due >= most_due {
             return db.work().check().map(|()| answer(cursor, found));
         }
     }

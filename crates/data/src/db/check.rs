@@ -29,7 +29,7 @@ impl Db {
         let mut sizes = Sizes::new(self.misses());
         self.each(|key, entry| {
             keys += 1;
-            sizes.resize(key, 0, entry.value.logical_len());
+            sizes.add(key, entry.value.logical_len());
             assert_eq!(self.ordered.contains(key), self.is_ordered(key), "order of {key:?}");
             assert!(entry.created <= entry.modified && entry.version >= 1, "history of {key:?}");
             assert!(!entry.value.is_gone(), "nothing is left under {key:?}");

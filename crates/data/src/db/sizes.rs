@@ -8,6 +8,8 @@ use storage::hash_of;
 
 /// A value of more than 2 to this power bytes has its own place, which takes less than 1 % of that.
 const LONG: usize = 12;
+/// A key of so many bytes is not counted.
+const SHORT_KEY: usize = 64;
 
 /// `None` where nothing is ever loaded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,6 +21,8 @@ struct Known {
     long: BTreeMap<u64, usize>,
     /// How many others there are, by the power of two that they do not exceed.
     short: [usize; LONG + 1],
+    /// How many long keys there are, by the power of two that they do not exceed.
+    keys: BTreeMap<usize, usize>,
 }
 
 /// So many bytes of values are loaded for something, at most.
@@ -37,7 +41,35 @@ impl Sizes {
         Sizes(is_kept.then(Box::default))
     }
 
-    /// The value under `key` has another logical length; 0 if there is none.
+    /// There is a key more, with a value of this logical length.
+    #[inline]
+    pub(crate) fn add(&mut self, key: &[u8], len: usize) {
+        if let Some(known) = &mut self.0 {
+            known.resize(key, 0, len);
+            known.count_key(key, 1);
+        }
+    }
+
+    /// There is one less.
+    #[inline]
+    pub(crate) fn remove(&mut self, key: &[u8], len: usize) {
+        if let Some(known) = &mut self.0 {
+            known.resize(key, len, 0);
+            known.count_key(key, -1);
+        }
+    }
+
+    /// Among so many keys the long ones have no more bytes than this.
+    pub(crate) fn of_keys(&self, mut count: usize) -> usize {
+        let mut bytes = 0;
+        for (len, there) in self.0.iter().flat_map(|known| known.keys.iter().rev()) {
+            bytes += len * count.min(*there);
+            count = count.saturating_sub(*there);
+        }
+        bytes
+    }
+
+    /// The value under `key` has another logical length.
     #[inline]
     pub(crate) fn resize(&mut self, key: &[u8], before: usize, after: usize) {
         if let Some(known) = &mut self.0 {
@@ -75,6 +107,14 @@ impl Sizes {
 }
 
 impl Known {
+    fn count_key(&mut self, key: &[u8], more: isize) {
+        if key.len() > SHORT_KEY {
+            let count = self.keys.entry(key.len().next_power_of_two()).or_default();
+            *count = count.checked_add_signed(more).expect("it was counted");
+            self.keys.retain(|_, count| *count > 0);
+        }
+    }
+
     fn resize(&mut self, key: &[u8], before: usize, after: usize) {
         let power = |len: usize| (len > 0).then(|| len.next_power_of_two().ilog2() as usize);
         match power(after) {

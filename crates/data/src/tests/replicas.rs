@@ -235,8 +235,21 @@ fn scans_visit_what_stays_exactly_once() {
 }
 
 #[test]
+fn a_watch_takes_a_key_that_is_due_for_one_that_was_removed() {
+    let mut db = Db::default();
+    db.begin(stdx::Edition::Fifth);
+    let absent = db.modified(b"k", 1);
+    run(&mut db, at(1, 4), "set k v px 5");
+    let due = db.modified(b"k", 10);
+    assert_ne!(due, absent, "it was there in between");
+    db.expire_due(10, 1);
+    assert_eq!((db.len(), db.modified(b"k", 10)), (0, due), "nothing has changed for a client");
+}
+
+#[test]
 fn histories_and_watches() {
     let mut db = Db::default();
+    db.begin(stdx::Edition::Fourth);
     let absent = db.modified(b"k", 1);
     run(&mut db, at(1, 4), "set k v");
     run(&mut db, at(1, 4), "del k");

@@ -129,3 +129,36 @@ fn events_beyond_their_bound_invalidate_everything() {
     execute(&mut db, at(1, 2), &line);
     assert_eq!(db.take_events().len(), 1);
 }
+
+#[test]
+fn a_scan_passes_a_thousand_keys_that_are_due_and_misses_no_other() {
+    let mut db = Db::default();
+    (0..3_500).for_each(|n| _ = run(&mut db, &format!("SET due{n} v PX 5")));
+    (0..5).for_each(|n| _ = run(&mut db, &format!("SET {n} v")));
+    for (edition, expected) in [(Edition::Fourth, 1), (Edition::Fifth, 4)] {
+        let (mut cursor, mut steps, mut found) = (String::from("0"), 0, 0);
+        while steps == 0 || cursor != "0" {
+            db.begin(edition);
+            let reply = execute(&mut db, at(10, 2), &args(&format!("SCAN {cursor}")));
+            let Reply::Array(step) = reply else { panic!("{reply:?}") };
+            let [Reply::Bulk(next), Reply::Array(keys)] = &step[..] else { panic!("{step:?}") };
+            (cursor, steps, found) =
+                (next.escape_ascii().to_string(), steps + 1, found + keys.len());
+        }
+        assert_eq!((steps, found), (expected, 5));
+    }
+}
+
+#[test]
+fn a_scan_is_taken_to_load_the_longest_keys() {
+    let mut db = Db::as_if_on_disk();
+    for len in [1, 2, 100, 200, 1_000, 3_000] {
+        run(&mut db, &format!("SET {} v", "k".repeat(len)));
+    }
+    run(&mut db, &format!("DEL {}", "k".repeat(3_000)));
+    db.check_all();
+    let mut needs = storage::Needs::default();
+    db.needs(&args("SCAN 0 COUNT 1"), 0, &mut needs);
+    let bytes = |edition| db.burden(needs.clone(), 1, edition).bytes;
+    assert_eq!([Edition::Fourth, Edition::Fifth].map(bytes), [256, 256 + 1_024 + 256]);
+}

@@ -42,10 +42,12 @@ impl Room {
 }
 
 impl Left<'_> {
-    /// What a new replica takes. The files of a table, once they are there, make the capacity less.
+    /// What a new replica takes. The files of a table, once they are there, make the capacity less; their pages may
+    /// be half empty.
     fn needed(&self, (keyspace, partition): (&Keyspace, &Partition)) -> u64 {
         let size = self.room.size(partition);
-        let files = if keyspace.contract.table == TableKind::Disk { size } else { 0 };
+        let files =
+            if keyspace.contract.table == TableKind::Disk { size.saturating_mul(2) } else { 0 };
         size.saturating_add(crate::space::as_states(files))
     }
 

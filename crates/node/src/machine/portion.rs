@@ -71,7 +71,7 @@ impl Machine {
         let burden = |portion| {
             let mut needs = keys.needs_of_client(operation, portion, proposal.seed);
             keys.waiters.reach(&mut needs.keys);
-            keys.db.burden(needs, now_ms)
+            keys.db.burden(needs, now_ms, proposal.edition)
         };
         let portion = match !keys.waiters.has_movers() && is_plainly_light(&keys.db, operation) {
             true => Portion::WHOLE,
@@ -80,7 +80,7 @@ impl Machine {
         let is_light = |count: &usize| {
             let mut needs = Needs::default();
             keys.db.needs_of_expiry(now_ms, *count, &mut needs);
-            needs.is_empty() || keys.db.burden(needs, now_ms).bytes <= ENOUGH
+            needs.is_empty() || keys.db.burden(needs, now_ms, proposal.edition).bytes <= ENOUGH
         };
         Portion { expired: (1..=EXPIRE_PER_ENTRY).rfind(is_light).unwrap_or(1), ..portion }
     }
@@ -90,7 +90,9 @@ impl Machine {
     pub(crate) fn portion_of_read(&self, operation: &Operation, seed: u64) -> Portion {
         let keys = self.keys().filter(|it| it.db.misses() && !is_plainly_light(&it.db, operation));
         let Some(keys) = keys else { return Portion::WHOLE };
-        fit(operation, ENOUGH, &|it| keys.db.burden(keys.needs_of_client(operation, it, seed), 0))
+        fit(operation, ENOUGH, &|it| {
+            keys.db.burden(keys.needs_of_client(operation, it, seed), 0, Edition::NEWEST)
+        })
     }
 }
 

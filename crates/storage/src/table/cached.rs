@@ -11,17 +11,18 @@ mod forgotten;
 mod loading;
 mod reading;
 mod scan;
+mod slots;
 mod writing;
 
 pub use forgotten::Forgotten;
 pub use scan::Scanned;
 
 use super::ask::{Answer, Ask, TableId};
-use super::memory::Map;
 use super::{Lookup, Ticket, Weigh, hash_of};
 use loading::Loads;
 use reading::Reading;
 use scan::Seen;
+use slots::Slots;
 use std::collections::VecDeque;
 use stdx::{Bytes, Mutant, Planted};
 use wire::Wire;
@@ -88,7 +89,7 @@ impl Costs {
 pub struct CachedTable<E> {
     id: TableId,
     planted: Planted,
-    slots: Map<Slot<E>>,
+    slots: Slots<E>,
     costs: Costs,
     len: usize,
     bytes: u64,
@@ -132,7 +133,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         CachedTable {
             id,
             planted,
-            slots: Map::default(),
+            slots: Slots::default(),
             costs: Costs::default(),
             len: 0,
             bytes: 0,
@@ -383,7 +384,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub fn check(&self) {
         let mut costs = Costs::default();
         let mut removals = 0;
-        for slot in self.slots.slots() {
+        for slot in self.slots.iter() {
             *costs.of(slot.entry.state) += cost(slot.key.len(), slot.entry.entry.as_ref());
             if slot.entry.state == State::Dirty {
                 assert!(self.queue.is_at(slot.entry.place, &slot.key), "a dirty key waits nowhere");
@@ -395,6 +396,10 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         costs.sent += self.sent.iter().map(|batch| batch.images).sum::<u64>();
         assert_eq!(costs, self.costs, "bytes in memory were counted wrong");
         assert!(self.ring.len() <= 4 * self.slots.len() + SWEPT, "stale places pile up");
+        assert!(
+            self.slots.present.slots().all(|it| it.entry.entry.is_some()),
+            "in the way of scans"
+        );
         assert_eq!(removals, self.queue.removals, "removals were counted wrong");
         assert!(!self.pristine || self.sent.is_empty(), "something is under way to nobody");
     }

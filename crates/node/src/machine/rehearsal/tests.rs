@@ -225,3 +225,14 @@ fn a_write_that_was_too_much_work_is_no_effect() {
     assert!(matches!(&replies[1], Reply::Array(it) if !it[1].is_error() && it[2].is_error()));
     assert_eq!(n, [Reply::Int(0)]);
 }
+
+#[test]
+fn a_watch_waits_until_the_log_says_that_its_key_is_due() {
+    let mut machine = machine();
+    let set = body(1, batch(vec![Item::Command("SET t 1 PX 15".split(' ').collect())]));
+    let (_, logged) = round(&mut machine, &mut [set].into(), 1).remove(0);
+    machine.apply(1, &logged);
+    let watch = body(2, Operation::Modified(vec![Bytes::from(&b"t"[..])]));
+    let mut at = |micros| machine.read(WallClock(micros), 0, crate::LEVEL, &watch, 0);
+    assert!(at(20_000).is_ok() && matches!(at(30_000), Err(crate::machine::NotYet::Due)));
+}

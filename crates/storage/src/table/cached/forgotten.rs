@@ -10,7 +10,7 @@ use stdx::Bytes;
 /// Each step frees a key, or a place that names one, and gives the entry if there was one.
 #[derive(Clone, Debug)]
 pub struct Forgotten<E> {
-    slots: Cleared<Slot<E>>,
+    slots: [Cleared<Slot<E>>; 2],
     queue: VecDeque<Bytes>,
     ring: VecDeque<(Bytes, u64)>,
 }
@@ -22,7 +22,7 @@ impl<E> Iterator for Forgotten<E> {
         if self.queue.pop_back().is_some() || self.ring.pop_back().is_some() {
             return Some(None);
         }
-        self.slots.next().map(|slot| slot.entry)
+        self.slots.iter_mut().find_map(Iterator::next).map(|slot| slot.entry)
     }
 }
 
@@ -34,11 +34,12 @@ impl<E> CachedTable<E> {
     }
 
     pub(super) fn forget_all(&mut self) -> Option<Box<Forgotten<E>>> {
-        let (slots, earlier) = (Cleared::from(take(&mut self.slots)), self.forgotten.take());
-        if slots.len <= earlier.as_ref().map_or(0, |it| it.slots.len) {
+        let (slots, earlier) = (take(&mut self.slots), self.forgotten.take());
+        if slots.len() <= earlier.iter().flat_map(|it| &it.slots).map(|it| it.len).sum() {
             return earlier;
         }
         let (queue, ring) = (take(&mut self.queue.keys), take(&mut self.ring));
+        let slots = [slots.present, slots.absent].map(Cleared::from);
         Some(Box::new(Forgotten { slots, queue, ring }))
     }
 }

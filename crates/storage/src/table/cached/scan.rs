@@ -110,10 +110,10 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     /// The lowest hash from `from` on under which a key stands.
     fn first_visible(&self, from: u64, seen: Option<&Seen<E>>) -> Option<u64> {
-        let mut at = from;
+        let (mut at, cached) = (from, self.slots.present.first_from(from));
         loop {
             let stored = seen.and_then(|seen| seen.from(at).first()).map(|(hash, ..)| *hash);
-            let hash = self.slots.first_from(at).into_iter().chain(stored).min()?;
+            let hash = cached.into_iter().chain(stored).min()?;
             if seen.and_then(|seen| seen.to).is_some_and(|to| hash >= to) {
                 return None;
             }
@@ -129,8 +129,10 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     /// In order of keys: replicas have different ones in memory, and must answer alike.
     fn visit(&self, hash: u64, seen: Option<&Seen<E>>, each: &mut dyn FnMut(&[u8], &E)) {
         let stored = seen.map_or(&[][..], |seen| seen.from(hash));
-        let mut stored = stored.iter().take_while(|(at, ..)| *at == hash).peekable();
-        for slot in self.slots.at(hash) {
+        let stored = stored.iter().take_while(|(at, ..)| *at == hash);
+        let mut stored =
+            stored.filter(|(_, key, _)| self.slots.absent.slot(hash, key).is_none()).peekable();
+        for slot in self.slots.present.at(hash) {
             while let Some((_, key, entry)) = stored.next_if(|(_, key, _)| **key < *slot.key) {
                 each(key, entry);
             }
