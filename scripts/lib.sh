@@ -24,7 +24,7 @@ find_atoll() {
 }
 
 # start_cluster FOLDER FIRST_PORT [PREFIX COMMAND...]: three nodes, or $NODES, each under PREFIX with %N replaced by its
-# number.
+# number, and with the lines of $SETTINGS.
 start_cluster() {
     local dir=$1 first=$2 nodes=${NODES:-3} n m
     shift 2
@@ -35,6 +35,7 @@ start_cluster() {
             printf 'cluster = "script"\nnode = %s\ndir = "%s/node-%s"\n' "$n" "$dir" "$n"
             printf 'client = "127.0.0.1:%s"\npeer = "127.0.0.1:%s"\nhttp = "127.0.0.1:%s"\n' \
                 $((first + n)) $((first + 100 + n)) $((first + 200 + n))
+            echo "${SETTINGS:-}"
             for ((m = 1; m <= nodes; m++)); do
                 printf '\n[[join]]\nnode = %s\npeer = "127.0.0.1:%s"\nclient = "127.0.0.1:%s"\n' \
                     "$m" $((first + 100 + m)) $((first + m))

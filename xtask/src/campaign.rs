@@ -128,6 +128,12 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
             }
         }
     }
+    if arguments.contracts && (arguments.minutes.is_some() || arguments.seeds.is_some()) {
+        return Err(
+            "--contracts runs 20 seeds of each, however long that takes: no --minutes, no --seeds"
+                .into(),
+        );
+    }
     Ok(arguments)
 }
 

@@ -81,7 +81,11 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
     let doubt = parts::is_up_to_date(&mut client).err();
-    all(args, (&keyspaces(&mut client)?, doubt), &Origin::of(&mut client)?, dir)
+    let mut names = keyspaces(&mut client)?;
+    if names.iter().all(|name| name != "default") {
+        names.push("default".into()); // It is being renewed, and must not pass for dropped.
+    }
+    all(args, (&names, doubt), &Origin::of(&mut client)?, dir)
 }
 
 fn verify(dir: &Path) -> Result<(), Failure> {
@@ -101,6 +105,7 @@ fn verify(dir: &Path) -> Result<(), Failure> {
         return Ok(());
     };
     common.describe(dir);
+    common.tell_failed();
     common.misses_none(&all)
 }
 
@@ -156,6 +161,8 @@ fn all(
             ));
         }
     }
+    let failed = names.iter().filter(|it| !taken.contains(it)).cloned().collect();
+    missing.extend(Common::note_failed(dir, failed).err());
     for part in parts(dir).unwrap_or_default() {
         let held = Manifest::read(&part)?;
         if !names.iter().any(|name| name == held.whose()) {

@@ -71,6 +71,7 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     let several = all.len() > 1 || common.is_some();
     // One that was dropped comes last: keys with its prefix may have been written since, and are in `default`.
     let last_run = Common::read(&args.dir).ok().flatten();
+    last_run.iter().for_each(Common::tell_failed);
     let is_old = |parts: &&Vec<Part>| {
         last_run.as_ref().is_some_and(|it| it.has_left_out(parts[0].1.whose()))
     };
@@ -204,7 +205,7 @@ fn reachable(state: &Replay, name: &str, names: &[String]) -> Result<(), Failure
         None => Ok(()),
         Some((key, other)) => Err(format!(
             "{count} keys of the backup would be unreachable: `{key}` belongs to keyspace {other}, which this \
-             cluster has"
+             cluster has; drop that first"
         )),
     }
 }

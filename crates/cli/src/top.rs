@@ -12,6 +12,9 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// The terminal's words for "home" and "clear what follows".
 const CLEAR: &str = "\x1b[H\x1b[J";
 
+/// For one node of many.
+const PATIENCE: Duration = Duration::from_secs(3);
+
 /// `atoll top`
 #[derive(Debug, clap::Args)]
 pub(crate) struct Top {
@@ -57,10 +60,10 @@ fn look(args: &Top) -> Result<Vec<String>, Failure> {
     for node in nodes {
         let node = Fields::of(node);
         let (name, address) = (node.text("node")?, node.text("client")?);
-        let asked =
-            Client::connect(&address, password).and_then(|mut it| it.ask(&["KEYSPACE", "TOP"]));
+        let ask = || Client::within(&address, password, PATIENCE)?.ask(&["KEYSPACE", "TOP"]);
+        let asked = (!matches!(&*node.text("state")?, "silent" | "lost")).then(ask);
         match asked {
-            Ok(Reply::Array(partitions)) => {
+            Some(Ok(Reply::Array(partitions))) => {
                 for partition in partitions {
                     rows.push(Row::of(&name, partition)?);
                 }
@@ -105,7 +108,14 @@ fn lines(mut rows: Vec<Row>) -> Vec<String> {
         let advice = row.advice.as_ref()?;
         Some(format!("{}: {advice}", row.cells[0]))
     });
-    table(&cells).into_iter().chain(advice).collect()
+    table(&cells).into_iter().chain(advice).map(|line| harmless(&line)).collect()
+}
+
+/// Keys are the clients' choice, and a terminal does what control characters say.
+fn harmless(line: &str) -> String {
+    line.chars()
+        .map(|it| if it.is_control() { it.escape_default().collect() } else { String::from(it) })
+        .collect()
 }
 
 #[cfg(test)]

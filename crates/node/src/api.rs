@@ -2,7 +2,7 @@
 
 mod status;
 
-pub use status::{PeerStatus, ReplicaStatus, Status};
+pub use status::{PeerStatus, ReplicaStatus, Status, Vitals};
 
 use crate::contract::Contract;
 use crate::invitation::Invitation;

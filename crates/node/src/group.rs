@@ -274,6 +274,12 @@ impl Group {
         (self.raft.quorum_heard(now.mono), of, protocol::quorum::majority(of))
     }
 
+    /// Whether it follows a leader that it hears. It hears nobody else then, and its count says nothing of a quorum.
+    pub(crate) fn hears_leader(&self, now: Now) -> bool {
+        let itself = usize::from(self.raft.voters().contains(self.info.replica));
+        !self.raft.is_leading() && self.raft.quorum_heard(now.mono) > itself
+    }
+
     pub(crate) fn status(&self, now: Now, behind: bool) -> ReplicaStatus {
         ReplicaStatus {
             keyspace: self.info.keyspace.name.clone(),

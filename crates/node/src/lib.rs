@@ -129,7 +129,7 @@ mod witness;
 
 pub use api::{
     Address, ClientsConfig, Config, ConnId, Detector, Event, Member, Neighbours, Output,
-    PeerStatus, ReplicaStatus, Request, Status, TablesConfig,
+    PeerStatus, ReplicaStatus, Request, Status, TablesConfig, Vitals,
 };
 pub use backup::{Export, Place};
 pub use catalog::{

@@ -196,6 +196,17 @@ impl Node {
             clock_ahead_ms: self.clocks.off.map_or(0, |micros| micros / 1000),
             clock_faster_ppm: self.rates.off.unwrap_or(0),
             headroom: self.headroom(),
+            vitals: self.vitals(now),
+        }
+    }
+
+    /// A part of [`Node::status`].
+    pub fn vitals(&self, now: Now) -> crate::Vitals {
+        let others = self.started().filter(|node| *node != self.identity.node);
+        crate::Vitals {
+            memory_used: self.used,
+            memory_limit: self.config.tables.memory,
+            answering: others.map(|node| (node, self.answers(now, node))).collect(),
         }
     }
 

@@ -346,6 +346,7 @@ fn run<P: Served, J: Journal>(
         }
         let (rest, scrubs) = (options.scrub.unwrap_or(Duration::MAX), metrics.scrub.clone());
         tokio::task::spawn_local(scrub::run(Rc::clone(&shard), log.keeper(), rest, scrubs));
+        tokio::task::spawn_local(crate::vigil::run(Rc::clone(&shard)));
         if let Some(reserve) = options.disk_reserve {
             let folder = options.dir.as_path().into();
             tokio::task::spawn_local(crate::space::run(
@@ -357,7 +358,7 @@ fn run<P: Served, J: Journal>(
         }
         if let Some(listener) = sockets.http {
             let certified = options.tls.as_ref().is_some_and(|tls| tls.certified);
-            http::serve(listener, (Rc::clone(&shard), certified), metrics);
+            http::serve(listener, (Rc::clone(&shard), certified), &metrics);
         }
         let threads = (log, tables);
         let turns = Turns::new(Rc::clone(&shard), threads, progress, options.clock_error, poll());

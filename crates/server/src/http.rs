@@ -10,7 +10,7 @@ use crate::metrics::{LogMetrics, Machine, PeerMetrics, render};
 use crate::shard::{Served, Shard};
 use crate::socket::Stream;
 use axum::Router;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::ConnectInfo;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -32,7 +32,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// For so long whoever asks a node that starts waits for the real answer.
 const QUICK_START: Duration = Duration::from_millis(500);
 /// Questions that may wait; more than that and the asker is told that the node is busy.
-const QUESTIONS: usize = 64;
+const QUESTIONS: usize = CONNECTIONS;
+/// After a page is made, so many times as long passes before it is made again: anybody may ask, and clients wait.
+const REST: u32 = 19;
 /// Connections that may be open.
 const CONNECTIONS: usize = 256;
 
@@ -45,14 +47,14 @@ enum Topic {
 }
 
 type Answer = (StatusCode, String);
-type Question = (Topic, oneshot::Sender<Answer>);
+type Question = oneshot::Sender<(StatusCode, axum::body::Bytes)>;
 type Questions = mpsc::Sender<Question>;
 
 /// Serves all pages until the runtime ends. `certified`: clients must show a certificate.
 pub(crate) fn serve<P: Served>(
     listener: TcpListener,
     (shard, certified): (Rc<Shard<P>>, bool),
-    log: LogMetrics,
+    log: &LogMetrics,
 ) {
     let (ends, mut clients) = mpsc::channel(QUESTIONS);
     let serving = Rc::clone(&shard);
@@ -61,14 +63,20 @@ pub(crate) fn serve<P: Served>(
             admit(Stream::Plain(end), "http".into(), &serving);
         }
     });
-    let (ask, questions) = mpsc::channel(QUESTIONS);
-    tokio::task::spawn_local(answer(questions, (shard, certified), log));
+    let about = |topic| {
+        let (ask, questions) = mpsc::channel(QUESTIONS);
+        tokio::task::spawn_local(answer(
+            (topic, questions),
+            (Rc::clone(&shard), certified),
+            log.clone(),
+        ));
+        get(move || page(ask, topic))
+    };
     let router = Router::new()
-        .route("/livez", get(|State(q)| page(q, Topic::Live)))
-        .route("/readyz", get(|State(q)| page(q, Topic::Ready)))
-        .route("/metrics", get(|State(q)| page(q, Topic::Metrics)))
-        .route("/top", get(|State(q)| page(q, Topic::Top)))
-        .with_state(ask)
+        .route("/livez", about(Topic::Live))
+        .route("/readyz", about(Topic::Ready))
+        .route("/metrics", about(Topic::Metrics))
+        .route("/top", about(Topic::Top))
         .merge(keyspaces::routes(Door { ends, certified }));
     tokio::task::spawn_local(accept(listener, router));
 }
@@ -129,7 +137,7 @@ pub(crate) fn while_starting<T>(
 
 async fn page(questions: Questions, topic: Topic) -> Response {
     let (reply, answered) = oneshot::channel();
-    if questions.try_send((topic, reply)).is_err() {
+    if questions.try_send(reply).is_err() {
         return (StatusCode::SERVICE_UNAVAILABLE, "the node is busy\n").into_response();
     }
     match tokio::time::timeout(PATIENCE, answered).await {
@@ -145,23 +153,30 @@ async fn page(questions: Questions, topic: Topic) -> Response {
     }
 }
 
+/// All who wait get the same page, made after they asked.
 async fn answer<P: Served>(
-    mut questions: mpsc::Receiver<Question>,
+    (topic, mut questions): (Topic, mpsc::Receiver<Question>),
     (shard, certified): (Rc<Shard<P>>, bool),
     log: LogMetrics,
 ) {
-    while let Some((topic, reply)) = questions.recv().await {
+    let mut waiting = Vec::new();
+    while questions.recv_many(&mut waiting, QUESTIONS).await > 0 {
         let turned = shard.turned.notified();
         shard.wake.notify_one();
         turned.await;
-        let answer = match topic {
+        let begun = tokio::time::Instant::now();
+        let (code, text) = match topic {
             Topic::Live => (StatusCode::OK, "ok\n".to_owned()),
-            Topic::Ready => readiness(&shard.status(), shard.draining.get()),
-            Topic::Top => (StatusCode::OK, top(&shard.status(), certified)),
-            Topic::Metrics => (StatusCode::OK, render(&shard.status(), machine(&shard, &log))),
+            Topic::Ready => readiness(&shard.look(P::status), shard.draining.get()),
+            Topic::Top => (StatusCode::OK, top(&shard.look(P::status), certified)),
+            Topic::Metrics => {
+                (StatusCode::OK, render(&shard.look(P::status), machine(&shard, &log)))
+            }
         };
+        let body = axum::body::Bytes::from(text);
         // Whoever asked may have given up.
-        let _ = reply.send(answer);
+        waiting.drain(..).for_each(|reply| _ = reply.send((code, body.clone())));
+        tokio::time::sleep((begun.elapsed() * REST).min(PATIENCE / 4)).await;
     }
 }
 

@@ -16,6 +16,7 @@
 //! | `courtesy` | others have the processor first while nobody waits for the node |
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
 //! | `events` | what a node tells its operator; [`stderr`]: the thread that writes it |
+//! | `vigil` | warnings of silent peers and full memory |
 //! | `journal` | the log thread; `scrub`: when it reads the log back; `space`: when it looks how much room there is |
 //! | `tables` | the thread of the tables on disk, and its helpers; `disk/chill`: when those are needed |
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
@@ -70,6 +71,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod vigil;
 mod whereabouts;
 
 pub use disk::{FileDisk, FolderError, Untouched};

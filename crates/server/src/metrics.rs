@@ -1,6 +1,6 @@
 //! What a node counts, in Prometheus' words: base units, `_total` on counters.
 
-use node::{PeerStatus, ReplicaStatus, Status};
+use node::{PeerStatus, ReplicaStatus, Status, Vitals};
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
@@ -136,11 +136,25 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     scrubbed(&mut registry, log.scrub);
     replicas(&mut registry, &status.replicas);
     heard(&mut registry, &status.peers);
+    vitals(&mut registry, &status.vitals);
     links(&mut registry, &peers);
 
     let mut out = String::new();
     text::encode(&mut out, &registry).expect("writing to a string cannot fail");
     out
+}
+
+fn vitals(registry: &mut Registry, vitals: &Vitals) {
+    let bytes = |count: u64| ConstGauge::new(i64::try_from(count).unwrap_or(i64::MAX));
+    let help = "What counts towards the ceiling";
+    registry.register("atoll_memory_used_bytes", help, bytes(vitals.memory_used));
+    let help = "Above this, writes that add are refused; 0 without a ceiling";
+    registry.register("atoll_memory_limit_bytes", help, bytes(vitals.memory_limit));
+    let silent = Family::<ByPeer, Gauge<i64>>::default();
+    for (node, answers) in &vitals.answering {
+        silent.get_or_create(&ByPeer { peer: node.0 }).set(i64::from(!answers));
+    }
+    registry.register("atoll_peer_silent", "1 while the peer is given up for dead", silent);
 }
 
 fn scrubbed(registry: &mut Registry, scrub: ScrubMetrics) {

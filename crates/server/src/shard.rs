@@ -37,6 +37,11 @@ pub(crate) trait Served: Protocol<Request = Request, Output = Output> + 'static 
     /// What `/readyz` and `/metrics` show.
     fn status(&self, now: Now) -> Status;
 
+    /// A part of that.
+    fn vitals(&self, now: Now) -> node::Vitals {
+        self.status(now).vitals
+    }
+
     /// Whether that says that it is ready; asked in every round until it is.
     fn is_ready(&self, now: Now) -> bool {
         self.status(now).ready
@@ -56,6 +61,10 @@ pub(crate) trait Served: Protocol<Request = Request, Output = Output> + 'static 
 impl Served for node::Node {
     fn status(&self, now: Now) -> Status {
         node::Node::status(self, now)
+    }
+
+    fn vitals(&self, now: Now) -> node::Vitals {
+        node::Node::vitals(self, now)
     }
 
     fn is_ready(&self, now: Now) -> bool {
@@ -170,8 +179,8 @@ impl<P: Served> Shard<P> {
         }
     }
 
-    pub(crate) fn status(&self) -> Status {
-        self.host.borrow().core().status(clock::now())
+    pub(crate) fn look<T>(&self, at: fn(&P, Now) -> T) -> T {
+        at(self.host.borrow().core(), clock::now())
     }
 
     /// Whether every client has all it asked for.

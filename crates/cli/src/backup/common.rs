@@ -28,6 +28,9 @@ pub(crate) struct Common {
     /// Those that the cluster had at that run, and that are beside it.
     #[serde(default)]
     keyspaces: Vec<String>,
+    /// Those that the last run could not back up: they are older, or not there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    failed: Vec<String>,
 }
 
 impl Common {
@@ -43,7 +46,13 @@ impl Common {
         let users = lines.map(user).collect::<Result<_, _>>()?;
         let libraries =
             libraries.into_iter().map(|(name, code)| (name, BASE64_STANDARD.encode(code)));
-        Ok(Common { format: FORMAT, users, libraries: libraries.collect(), keyspaces: Vec::new() })
+        Ok(Common {
+            format: FORMAT,
+            users,
+            libraries: libraries.collect(),
+            keyspaces: Vec::new(),
+            failed: Vec::new(),
+        })
     }
 
     /// As this node knows it.
@@ -64,6 +73,21 @@ impl Common {
         Common { keyspaces, ..self }
     }
 
+    /// Also in that of an earlier run, which is all that a bad one leaves.
+    pub(super) fn note_failed(dir: &Path, failed: Vec<String>) -> Result<(), Failure> {
+        let other = Common::read(dir).ok().flatten().filter(|it| it.failed != failed);
+        other.map_or(Ok(()), |it| Common { failed, ..it }.save(dir))
+    }
+
+    /// Who reads a folder need not have seen its last run end.
+    pub(crate) fn tell_failed(&self) {
+        for name in &self.failed {
+            out::line(format_args!(
+                "WARNING: keyspace {name} is older or missing: the run failed for it"
+            ));
+        }
+    }
+
     /// Whether this keyspace was no more at the last run. Older releases and salvages do not say.
     pub(crate) fn has_left_out(&self, keyspace: &str) -> bool {
         !self.keyspaces.is_empty() && self.keyspaces.iter().all(|it| it != keyspace)
@@ -79,9 +103,13 @@ impl Common {
         Err(format!("keyspaces that were backed up are not in the folder: {}", lost.join(", ")))
     }
 
-    pub(crate) fn write(&self, dir: &Path) -> Result<(), Failure> {
+    fn save(&self, dir: &Path) -> Result<(), Failure> {
         write_secret(&dir.join(NAME), seal(self)?.as_bytes())?;
-        sync_folder(dir)?;
+        sync_folder(dir)
+    }
+
+    pub(crate) fn write(&self, dir: &Path) -> Result<(), Failure> {
+        self.save(dir)?;
         self.describe(dir);
         Ok(())
     }

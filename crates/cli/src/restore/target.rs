@@ -82,7 +82,9 @@ impl<'a> Target<'a> {
             return if was_restored {
                 Ok(false)
             } else {
-                Err(format!("keyspace {name} exists already"))
+                Err(format!(
+                    "keyspace {name} exists already; to restore only another, name its folder"
+                ))
             };
         }
         let own = contract_of(&mut self.client, name)?;

@@ -15,14 +15,17 @@ fn the_busiest_comes_first_and_advice_below() {
     };
     let rows = vec![
         Row::of("1", partition("a/0", 7, Vec::new(), Reply::Null)).unwrap(),
-        Row::of("2", partition("a/1", 900, vec![(bulk("k"), Reply::Int(34))], bulk("split it")))
-            .unwrap(),
+        Row::of(
+            "2",
+            partition("a/1", 900, vec![(bulk("k\x1b[2J\n"), Reply::Int(34))], bulk("split it")),
+        )
+        .unwrap(),
     ];
     assert_eq!(
         lines(rows),
         [
             "partition  node  reads/s  writes/s  hot keys",
-            "a/1        2     5        900       k 34 %",
+            "a/1        2     5        900       k\\u{1b}[2J\\n 34 %",
             "a/0        1     5        7",
             "a/1: split it",
         ]

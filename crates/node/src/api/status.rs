@@ -37,6 +37,19 @@ pub struct Status {
     pub clock_faster_ppm: i64,
     /// What the disk has no room for, and by how many bytes more is free than must be; none if nobody looks.
     pub headroom: Option<(crate::Shortage, i64)>,
+    /// Memory, and who answers.
+    pub vitals: Vitals,
+}
+
+/// What an operator is warned of, and costs the same to look at however many groups there are.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Vitals {
+    /// The bytes that count towards `memory`.
+    pub memory_used: u64,
+    /// That ceiling; 0 if there is none.
+    pub memory_limit: u64,
+    /// Each other node that has been started, and whether it answers anybody.
+    pub answering: Vec<(NodeId, bool)>,
 }
 
 /// Another node, as it is heard here.

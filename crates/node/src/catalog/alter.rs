@@ -11,7 +11,8 @@
 //! There is always a `default`. One that is lost is dropped like any other, and the entry that forgets it announces an
 //! empty one. That is sealed: clients shall not take its keys for deleted, nor write where a backup is to come.
 
-use super::{Catalog, Changed, Keyspace, Partition};
+use super::place::serve_without;
+use super::{Catalog, Changed, Handover, Keyspace, Partition, Reshard};
 use crate::contract::{Contract, Replication};
 use crate::quorum::is_leaderless;
 use alloc::string::String;
@@ -95,11 +96,19 @@ impl Catalog {
         if self.level < crate::level::RENEW {
             return Err("keyspace default cannot be dropped: FLUSHDB empties it".into());
         }
-        if !default.partitions.iter().any(|it| it.may_need(lost)) {
-            return Err("keyspace default cannot be dropped unless it has lost a majority: FLUSHDB empties it".into());
+        // A split can be given up without its new partition.
+        let is_clearing = |it: &Reshard| matches!(it.stage, Handover::Clearing(_));
+        let needs_all =
+            default.reshard.as_ref().is_some_and(is_clearing) && !self.undoes_split(name);
+        let counted = if needs_all { usize::MAX } else { default.scheme.partitions() as usize };
+        if !default.partitions.iter().take(counted).any(|it| it.may_need(lost)) {
+            return Err("keyspace default cannot be dropped unless it has lost a majority: FLUSHDB empties it, \
+                        CANCEL ends a move or split".into());
         }
-        self.admit(&default.contract, &self.nodes)
-            .map_err(|why| format!("no place for a new default: {why}"))
+        let no_place = |why: &str| format!("no place for a new default: {why}; add nodes first");
+        self.admit(&default.contract, &self.nodes).map_err(|why| no_place(&why))?;
+        let places = self.places_without(name, &default.contract, lost);
+        serve_without(&places, lost).then_some(()).ok_or_else(|| no_place("no majority is left"))
     }
 
     /// Whether it is a `default` that is dropped, and too many nodes have left since for a new one.

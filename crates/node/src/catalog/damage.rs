@@ -5,7 +5,7 @@
 
 use super::keyspace::Places;
 use super::plan::{Able, nodes};
-use super::{Catalog, Change, Partition, Planned};
+use super::{Catalog, Change, Partition, Planned, Stage};
 use crate::message::GroupId;
 use alloc::vec::Vec;
 use protocol::quorum::majority;
@@ -29,16 +29,15 @@ impl Partition {
 
     /// Whether it would be lost without the replicas on these nodes. Amid a move either side may be the voters.
     pub(crate) fn is_lost_without(&self, nodes: impl Fn(NodeId) -> bool) -> bool {
-        self.sides().all(|voters| self.lacks_majority(voters, &nodes))
+        let lacks = |voters| self.lacks_majority(voters, &nodes);
+        lacks(self.serving()) && self.move_underway().is_none_or(|it| lacks(&it.to))
     }
 
-    /// Whether it may be: amid a move both sides may be the voters at once.
+    /// Whether it may be. A move that goes on though it is recalled has made its targets voters.
     pub(super) fn may_need(&self, nodes: &[NodeId]) -> bool {
-        self.sides().any(|voters| self.lacks_majority(voters, |node| nodes.contains(&node)))
-    }
-
-    fn sides(&self) -> impl Iterator<Item = &Places> {
-        self.move_underway().map(|it| &it.to).into_iter().chain([self.serving()])
+        let lacks = |voters| self.lacks_majority(voters, |node| nodes.contains(&node));
+        let recalled = self.move_underway().filter(|it| it.stage == Stage::Recalled);
+        lacks(self.serving()) || recalled.is_some_and(|it| lacks(&it.to))
     }
 
     fn lacks_majority(&self, voters: &Places, without: impl Fn(NodeId) -> bool) -> bool {

@@ -16,6 +16,12 @@ use stdx::NodeId;
 /// The nodes of each partition; that of a witness last.
 type Placed = Vec<Vec<NodeId>>;
 
+/// Whether each partition has a majority beside these nodes.
+pub(super) fn serve_without(places: &Placed, silent: &[NodeId]) -> bool {
+    let up = |nodes: &[NodeId]| nodes.iter().filter(|it| !silent.contains(it)).count();
+    places.iter().all(|nodes| up(nodes) >= majority(nodes.len()))
+}
+
 fn partition_names(name: &str, contract: &Contract) -> Vec<String> {
     let count = usize::try_from(contract.partitions).expect("it was admitted");
     (0..contract.partitions).map(|number| partition_name(name, number, count)).collect()
@@ -67,10 +73,11 @@ impl Catalog {
         silent: &[NodeId],
     ) -> Placed {
         let usual = self.places(name, contract, &self.nodes);
-        let serves = |nodes: &Vec<NodeId>| {
-            nodes.iter().filter(|it| !silent.contains(it)).count() >= majority(nodes.len())
-        };
-        if usual.iter().all(serves) { usual } else { self.places_without(name, contract, silent) }
+        if serve_without(&usual, silent) {
+            usual
+        } else {
+            self.places_without(name, contract, silent)
+        }
     }
 
     /// Announces a keyspace.

@@ -186,7 +186,9 @@ impl Node {
         match (declaration.step, outcome) {
             (Step::Close | Step::Tell, Outcome::Done(_)) => {
                 if declaration.groups.pop_front().is_none() {
-                    return; // The catalog has moved; it is dropped there.
+                    // The catalog has moved; or it had no nodes for a new `default`, and is asked again.
+                    self.gateway.declarations.remove(name);
+                    return;
                 }
             }
             (Step::Fence, Outcome::Done(_)) => declaration.step = Step::Count,

@@ -145,6 +145,11 @@ impl Node {
             }
             // A declaration asks others for keys that it would hide: one of them keeps it waiting.
             (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
+            (What::Gone { name, .. }, _)
+                if self.catalog().get(name).is_some_and(|it| self.catalog().awaits_nodes(it)) =>
+            {
+                "too few nodes are left for a new default: add some".into()
+            }
             (What::Gone { name, .. }, _) => format!(
                 "keyspace {name} is gone once a majority of each partition has closed it; if nodes are lost for \
                  good, drop it WITHOUT them"
@@ -169,13 +174,19 @@ impl Node {
         self.gateway.ready.push_back(id);
     }
 
-    /// A partition that has no quorum, as far as this node hears.
+    /// A partition that a declaration asks and that has no quorum, as far as this node hears.
     fn silent(&self, now: Now) -> Option<GroupId> {
-        let lacks = |id: &GroupId| {
-            let quorum = self.groups.get(id).map(|group| group.quorum(now));
-            quorum.is_some_and(|(heard, _, needs)| heard < needs)
+        let silent = self.silent_nodes(now);
+        let asked = self.catalog().partitions().filter(|(it, _)| !self.catalog().is_pure(&it.name));
+        let lacks = |it: &&crate::Partition| {
+            self.lacks_quorum(now, it.group) || it.is_lost_without(|node| silent.contains(&node))
         };
-        self.catalog().partitions().map(|(_, partition)| partition.group).find(lacks)
+        asked.map(|(_, partition)| partition).find(lacks).map(|partition| partition.group)
+    }
+
+    fn lacks_quorum(&self, now: Now, group: GroupId) -> bool {
+        let counted = self.groups.get(&group).filter(|it| !it.hears_leader(now));
+        counted.map(|it| it.quorum(now)).is_some_and(|(heard, _, needs)| heard < needs)
     }
 
     /// Which keyspace lacks which quorum.
@@ -197,7 +208,7 @@ impl Node {
         }
         let seen = self.groups.get(&group).map(|group| (group.leader_node(), group.quorum(now)));
         match seen {
-            Some((_, (heard, of, needs))) if heard < needs => {
+            Some((_, (heard, of, needs))) if self.lacks_quorum(now, group) => {
                 format!("no quorum: keyspace {name} has {heard} of {of}, needs {needs}")
             }
             Some((None, (heard, of, needs))) => format!(

@@ -88,7 +88,8 @@ impl Node {
     /// Who leads a partition, as far as this node knows.
     fn led_by(&self, partition: &Partition) -> Option<String> {
         let here = self.groups.get(&partition.group).and_then(|group| group.leader_node());
-        let leader = here.or_else(|| self.hints.get(&partition.group).copied());
+        let hint = self.hints.get(&partition.group).copied().filter(|node| !self.is_dead(*node));
+        let leader = here.or(hint);
         leader.filter(|_| !partition.is_lost()).map(|node| node.to_string())
     }
 
@@ -120,7 +121,15 @@ impl Node {
             let (heard, of, needs) = group.quorum(now);
             rows.push(("term".into(), Reply::int(group.raft.term())));
             rows.push(("applied".into(), Reply::int(group.machine.applied())));
-            rows.push(row("heard", format!("{heard} of {of}, needs {needs}")));
+            rows.push(match group.hears_leader(now) {
+                true => row("heard", "its leader"),
+                false => row("heard", format!("{heard} of {of}, needs {needs}")),
+            });
+        } else if !self.quorums.holds(partition.group) {
+            rows.push(row(
+                "heard",
+                "no replica here: who leads is known for sure where there is one",
+            ));
         }
         rows
     }

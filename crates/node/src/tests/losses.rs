@@ -163,7 +163,8 @@ impl Trial {
                     || core.damaged().next().is_some()
             };
             let is_gone = self.catalog().is_past(partitions[0].group);
-            if cores.filter(holds).count() == 0 && is_gone {
+            let is_settled = self.catalog().get(self.name).is_none_or(|it| it.active);
+            if cores.filter(holds).count() == 0 && is_gone && is_settled {
                 self.acknowledged.clear();
                 return Ok(());
             }

@@ -149,3 +149,41 @@ fn a_zone_that_is_down_gets_its_replica_all_the_same() {
     cluster.does("KEYSPACE CREATE q");
     assert!(!nodes_of(cluster.core(0).catalog(), "q").is_disjoint(&[2, 3].into()));
 }
+
+#[test]
+fn every_node_blames_the_keyspace_that_a_declaration_waits_for() {
+    let mut cluster = after_loss(&[""; 5], &["KEYSPACE CREATE all REPLICATION raft N=5"]);
+    for n in [0, 3, 4] {
+        let said = cluster.says_at(n, &format!("KEYSPACE CREATE k{n}"));
+        assert!(said.contains("no quorum: keyspace default has"), "{said}");
+        let shown = cluster.says_at(n, "KEYSPACE SHOW all");
+        assert!(shown.contains("its leader") || shown.contains("3 of 5"), "{shown}");
+        let answering = cluster.core(n).vitals(cluster.time()).answering;
+        assert_eq!(Vec::from_iter(answering.iter().filter(|it| !it.1).map(|it| it.0.0)), [2, 3]);
+    }
+}
+
+#[test]
+fn a_default_whose_move_or_split_can_be_cancelled_is_not_lost() {
+    use crate::catalog::{Changed, Cut};
+    let mut sound = Catalog::founding(&[1, 2, 3, 4, 5].map(NodeId), &Contract::standard(5));
+    sound.change(Change::Raise { level: crate::LEVEL });
+    let name = || String::from("default");
+    let drop = || Change::DropWithout { name: name(), lost: vec![NodeId(3), NodeId(4)] };
+    let cut = |cut| Change::Cut { name: name(), cut };
+    let moves = Change::Move { name: name(), nodes: [1, 3, 4].map(NodeId).into() };
+    for (begin, cancel) in [
+        (moves, Change::Recall { name: name() }),
+        (cut(Cut::Split { at: "m".into() }), cut(Cut::Cancel)),
+    ] {
+        let mut catalog = sound.clone();
+        catalog.change(begin);
+        assert!(matches!(catalog.change(drop()), Changed::Refused(why) if why.contains("CANCEL")));
+        let may_go_on = matches!(cancel, Change::Recall { .. });
+        catalog.change(cancel);
+        assert_eq!(matches!(catalog.change(drop()), Changed::Announced(_)), may_go_on);
+    }
+    let lost = [1, 2, 3, 4].map(NodeId).into();
+    let all_but_one = sound.change(Change::DropWithout { name: name(), lost });
+    assert!(matches!(all_but_one, Changed::Refused(why) if why.contains("no place")));
+}

@@ -77,3 +77,22 @@ fn top_names_keys_only_where_any_client_may_see_them() {
     assert!(!top(&status(false), false).contains("secret"));
     assert!(!top(&status(true), true).contains("secret"));
 }
+
+#[test]
+fn the_metrics_of_all_alerts_exist() {
+    let peer =
+        node::PeerStatus { node: NodeId(2), suspicion: 0.0, silence: Duration::ZERO, via: None };
+    let status = Status {
+        replicas: vec![replica("default", Some(1), None)],
+        peers: vec![peer],
+        headroom: Some((node::Shortage::Nothing, 1)),
+        vitals: node::Vitals { answering: vec![(NodeId(2), true)], ..node::Vitals::default() },
+        ..Status::default()
+    };
+    let (peers, log) = (Vec::new(), LogMetrics::default());
+    let text = render(&status, Machine { clients: 0, refused: 0, polled: 0.0, peers, log });
+    let rules = include_str!("../../../../deploy/prometheus/alerts.yml");
+    for name in rules.split([' ', '(', ')', '[', '\n']).filter(|it| it.starts_with("atoll_")) {
+        assert!(text.lines().any(|line| line.split([' ', '{']).next() == Some(name)), "{name}");
+    }
+}

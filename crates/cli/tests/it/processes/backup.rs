@@ -254,9 +254,11 @@ fn all_keyspaces_come_back_as_they_were_last() {
     let all = || atoll(&["backup", "--addr", &addr, "--all", path]);
     let (done, said) = all();
     assert!(!done && said.contains("keyspace carts is not backed up"), "{said}");
+    let warns = || atoll(&["backup", "verify", path]).1.contains("WARNING: keyspace carts");
+    assert!(warns());
     ["KEYSPACE ALTER account READS index", "KEYSPACE DROP carts"].into_iter().for_each(say);
     let (done, said) = all();
-    assert!(done, "{said}");
+    assert!(done && !warns(), "{said}");
 
     let (done, said) = restore(&second, 1, &dir.join("parted"), &["--at", "3"]);
     assert!(!done && said.contains("of one partition"), "{said}");

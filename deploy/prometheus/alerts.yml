@@ -1,0 +1,74 @@
+# One job for each cluster, with a name that begins with `atoll`. What to do about each: docs/monitoring.md.
+groups:
+  - name: atoll
+    rules:
+      - alert: AtollNoLeader
+        expr: max by (job, keyspace) (atoll_raft_leader unless atoll_damaged == 1) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.keyspace }} has no leader" }
+      - alert: AtollRequestsFail
+        expr: sum by (job, instance) (increase(atoll_errors_total[1m])) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "clients of {{ $labels.instance }} are answered CLUSTERDOWN or UNKNOWN" }
+      - alert: AtollDisksStalled
+        expr: atoll_raft_stalled == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "too many disks of {{ $labels.keyspace }} do not sync" }
+      - alert: AtollDiskShort
+        expr: atoll_disk_shortage > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "the disk of {{ $labels.instance }} is short of room" }
+      - alert: AtollNodeDown
+        expr: up{job=~"atoll.*"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} is not scraped" }
+      - alert: AtollPeerSilent
+        expr: max by (job, peer) (atoll_peer_silent) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "node {{ $labels.peer }} is silent to its peers" }
+      - alert: AtollLinkCut
+        expr: atoll_peer_detour == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} reaches node {{ $labels.peer }} only by way of another" }
+      - alert: AtollNotReady
+        expr: atoll_ready == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} is not ready" }
+      - alert: AtollDiskFilling
+        expr: predict_linear(atoll_disk_headroom_bytes[1h], 6 * 3600) < 0
+        for: 30m
+        labels: { severity: warning }
+        annotations: { summary: "the disk of {{ $labels.instance }} will be short within six hours" }
+      - alert: AtollMemoryShort
+        expr: atoll_memory_used_bytes > 0.9 * (atoll_memory_limit_bytes > 0)
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} is near its ceiling, above which writes that add are refused" }
+      - alert: AtollReplicaUnsound
+        expr: atoll_damaged + atoll_quarantined > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.keyspace }} is damaged or has diverged on {{ $labels.instance }}" }
+      - alert: AtollLogRots
+        expr: increase(atoll_log_flaws_total[1h]) > 0 or atoll_log_flawed == 1
+        for: 0m
+        labels: { severity: warning }
+        annotations: { summary: "a file of the log of {{ $labels.instance }} was found damaged" }
+      - alert: AtollClockWrong
+        expr: atoll_clock_ahead_milliseconds != 0 or atoll_clock_faster_ppm != 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "the clock of {{ $labels.instance }} is wrong" }
+      - alert: AtollUpgradeUnfinished
+        expr: atoll_feature_level < atoll_feature_level_spoken
+        for: 1d
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} speaks a level that is not in force" }
