@@ -56,6 +56,11 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             let words = ["KEYSPACE", "DROP", name, "WITHOUT", &without.join(",")];
             client.ask(if without.is_empty() { &words[..3] } else { &words })?;
             out::line(format_args!("keyspace {name} is gone"));
+            if name == "default" {
+                out::line(format_args!(
+                    "an empty one has its place: `atoll restore` fills it, ATOLL RESTORE OPEN default serves it so"
+                ));
+            }
         }
         KeyspaceVerb::Explain { name, partition } => {
             let words = ["KEYSPACE", "EXPLAIN", name].into_iter().chain(partition.as_deref());
