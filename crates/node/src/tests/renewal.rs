@@ -74,7 +74,7 @@ fn scripts_in_a_new_default_reach_all_that_no_keyspace_has_whenever_that_was_dec
     while !cluster.core(0).catalog().is_past(crate::DEFAULT_GROUP) {
         cluster.pass(1);
     }
-    cluster.does("KEYSPACE CREATE late");
+    cluster.ask(0, "KEYSPACE CREATE late");
     cluster.pass(2_000);
     cluster.does("ATOLL RESTORE OPEN default");
     cluster.pass(500);

@@ -343,6 +343,7 @@ fn a_longer_file_of_another_log_costs_no_record_of_this_one() {
     let overlap = LogError::Overlap { files };
     assert_eq!(open(own.clone(), config(SEGMENT)).unwrap_err(), overlap);
     // It was copied while it was written.
-    own.write_at("wal-000001", other.live_bytes() - 512 + 100, &[0xaa; 400]).unwrap();
+    let bit = (other.live_bytes() - 512 + 110) * 8;
+    own.inject(Fault::BitFlip { file: "wal-000001".into(), bit });
     assert_eq!(open(own, config(SEGMENT)).unwrap_err(), overlap);
 }
