@@ -41,8 +41,8 @@ fn what_cannot_be_dropped_is_refused_by_name() {
     for (line, expected) in [
         (
             "KEYSPACE DROP default",
-            "keyspace default cannot be dropped unless it has lost a majority: FLUSHDB empties it, CANCEL ends a move or \
-             split",
+            "keyspace default cannot be dropped unless it has lost a majority: FLUSHDB empties it, \
+             CANCEL ends a move or split",
         ),
         ("KEYSPACE DROP nothing", "no such keyspace: nothing"),
     ] {
