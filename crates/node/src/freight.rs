@@ -212,7 +212,10 @@ impl Node {
     fn is_still_due(&self, now: Now, &Load { asker, group, to, .. }: &Load) -> bool {
         let Some(op) = self.gateway.ops.get(&asker.number) else { return false };
         match self.groups.get(&group).filter(|_| self.follows(group)) {
-            _ if !op.operation.is_a_clients() => op.appended.is_none(),
+            // What this node appended in a term that it leads no more may be lost.
+            here if !op.operation.is_a_clients() => {
+                !here.is_some_and(|it| it.raft.is_leading() && op.appended == Some(it.raft.term()))
+            }
             Some(it) => it.leader_node() == Some(to) && !(op.write && it.raft.is_stalled(now.mono)),
             None => true,
         }

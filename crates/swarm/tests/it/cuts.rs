@@ -35,3 +35,9 @@ fn bugs_of_handing_over_are_found() {
         });
     }
 }
+
+/// The driver led the group that gets the keys, appended a long piece, and lost term and entry.
+#[test]
+fn a_long_piece_goes_to_the_next_leader() {
+    hold(1_701_098..1_701_099, &[], |_| Options::default());
+}
