@@ -29,7 +29,7 @@ const SECTOR: usize = 512;
 /// Memory at such an address is at the begin of a sector of any device.
 const PAGE: usize = 4096;
 
-/// A folder on a file system, behind [`storage::Disk`]. Handles stay open: a log has few segments.
+/// A folder on a file system, behind [`storage::Disk`]. Handles stay open, unless it is told to spare them.
 #[derive(Debug)]
 pub struct FileDisk {
     folder: PathBuf,
