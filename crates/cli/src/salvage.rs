@@ -107,7 +107,10 @@ impl Folder<'_> {
     /// What cannot be read, and no damage accounts for: the newest segment, or a sector.
     fn blind_spot(&self) -> Option<String> {
         if let Some(file) = &self.recovery.missed {
-            return Some(format!("{} is lost, the end of its log", self.path.join(file).display()));
+            return Some(format!(
+                "{} is lost in whole or part, the end of its log",
+                self.path.join(file).display()
+            ));
         }
         let (file, at) = self.log.disk().unreadable().find(|(file, at)| {
             let mut damage = self.recovery.damage.iter().filter(|it| it.file == *file);

@@ -46,6 +46,8 @@ pub(crate) trait Journal: Send + 'static {
     fn scrub(&mut self) -> Scrubbed;
     /// Looks for its files; whether [`Journal::scrub`] has a flaw to tell of.
     fn call_roll(&mut self) -> bool;
+    /// See [`Log::note_end`]. An error is final.
+    fn note_end(&mut self) -> Result<(), String>;
     /// See [`Log::ration`]. An error is final.
     fn ration(&mut self, free: u64, reserve: u64) -> Result<Space, String>;
 }
@@ -87,6 +89,10 @@ impl<D: Disk + Send + 'static> Journal for Log<D> {
         Log::call_roll(self)
     }
 
+    fn note_end(&mut self) -> Result<(), String> {
+        Log::note_end(self).map_err(|e| e.to_string())
+    }
+
     fn ration(&mut self, free: u64, reserve: u64) -> Result<Space, String> {
         Log::ration(self, free, reserve).map_err(|e| e.to_string())
     }
@@ -103,7 +109,7 @@ impl Keeper {
         told.await.ok()
     }
 
-    /// As [`Journal::call_roll`].
+    /// As [`Journal::call_roll`]; the log also notes its end.
     pub(crate) async fn call_roll(&self) -> bool {
         let (tell, told) = oneshot::channel();
         self.0.send(Order::CallRoll(tell)).is_ok() && told.await == Ok(true)
@@ -138,7 +144,11 @@ impl LogThread {
         let (answer, answers) = wakes::unbounded_channel();
         let thread = std::thread::Builder::new()
             .name(name)
-            .spawn(move || run(log, &inbox, &answer, &metrics, poll))
+            .spawn(move || {
+                if let Err(reason) = run(log, &inbox, &answer, &metrics, poll) {
+                    let _ = answer.send(Err(reason));
+                }
+            })
             .expect("the machine cannot start another thread");
         LogThread { orders, answers, thread }
     }
@@ -167,7 +177,7 @@ fn run<J: Journal>(
     answer: &wakes::UnboundedSender<Result<Batch, String>>,
     metrics: &LogMetrics,
     mut poll: BusyPoll,
-) {
+) -> Result<(), String> {
     loop {
         // Housekeeping fills the time in which nobody waits for a sync.
         let patience = match (log.is_prepared(), log.is_short()) {
@@ -175,44 +185,32 @@ fn run<J: Journal>(
             (false, false) => IDLE,
             (true, _) => Duration::MAX,
         };
-        let job = match next(inbox, patience, &mut poll) {
-            Ok(Order::Write(job)) => Some(job),
+        match next(inbox, patience, &mut poll) {
+            Ok(Order::Write(Job { batch, release })) => {
+                if let Some(before) = release {
+                    log.release(before);
+                }
+                let started = Instant::now();
+                let written = log.write(&batch);
+                metrics.wrote(started.elapsed(), batch.bytes_len());
+                written?;
+                if answer.send(Ok(batch)).is_err() {
+                    return log.note_end();
+                }
+            }
             Ok(Order::Scrub(tell)) => {
                 let started = Instant::now();
                 let _ = tell.send((log.scrub(), started.elapsed()));
-                continue;
             }
             Ok(Order::CallRoll(tell)) => {
                 let _ = tell.send(log.call_roll());
-                continue;
+                log.note_end()?;
             }
             Ok(Order::Ration { folder, reserve, tell }) => {
-                match log.ration(crate::space::free(&folder), reserve) {
-                    Ok(space) => _ = tell.send(space),
-                    Err(reason) => return drop(answer.send(Err(reason))),
-                }
-                continue;
+                let _ = tell.send(log.ration(crate::space::free(&folder), reserve)?);
             }
-            Err(mpsc::RecvTimeoutError::Timeout) => None,
-            Ok(Order::End) | Err(mpsc::RecvTimeoutError::Disconnected) => return,
-        };
-        let Some(job) = job else {
-            if let Err(reason) = log.maintain() {
-                let _ = answer.send(Err(reason));
-                return;
-            }
-            continue;
-        };
-        if let Some(before) = job.release {
-            log.release(before);
-        }
-        let started = Instant::now();
-        let written = log.write(&job.batch);
-        metrics.wrote(started.elapsed(), job.batch.bytes_len());
-        let written = written.map(|()| job.batch);
-        let failed = written.is_err();
-        if answer.send(written).is_err() || failed {
-            return;
+            Err(mpsc::RecvTimeoutError::Timeout) => log.maintain()?,
+            Ok(Order::End) | Err(mpsc::RecvTimeoutError::Disconnected) => return log.note_end(),
         }
     }
 }

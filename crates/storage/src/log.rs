@@ -43,7 +43,7 @@ pub struct LogConfig {
     /// How many segments are written with zeros ahead of their use, while there is time: the rest of the log as long
     /// as it gets between two snapshots, so that a burst of writes finds it ready.
     pub ahead: usize,
-    /// Whether a log opens that has lost its newest segment, for one who only reads what is left.
+    /// Whether a log opens that has lost its end, for one who only reads what is left.
     pub may_be_short: bool,
     /// The bug a test plants, if any.
     pub planted: Planted,
@@ -69,11 +69,11 @@ pub struct Recovery {
     /// The oldest position that was still needed.
     pub start: Position,
     /// A tail that was being written when the node stopped, if its remains were seen. It was never
-    /// acknowledged, unless the last batch was damaged later: the two cannot be told apart.
+    /// acknowledged, unless the last batch was damaged later: the two cannot be told apart before [`Log::note_end`].
     pub torn: Option<Torn>,
     /// What was durable and cannot be read: the groups it touches must not be served from this log.
     pub damage: Vec<Damage>,
-    /// The file of the newest segment, if that is lost and the log [may be short](LogConfig::may_be_short).
+    /// The file of the newest segment, if some of that is lost and the log [may be short](LogConfig::may_be_short).
     pub missed: Option<String>,
 }
 
@@ -289,16 +289,6 @@ impl<D: Disk> Log<D> {
         }
         assert!(self.claimed[1] <= self.durable, "released what is not durable");
         Ok(())
-    }
-
-    fn move_anchor(&mut self) -> Result<(), LogError> {
-        let newest = self.segments.back().map(|it| Anchor { sequence: it.sequence, slot: it.slot });
-        let Some(newest) = newest.filter(|_| newest != self.anchor) else { return Ok(()) };
-        newest.write(&mut self.disk)?;
-        if self.anchor.replace(newest).is_none() {
-            self.slots.made_file();
-        }
-        self.slots.sync_folder(&mut self.disk)
     }
 
     /// Nothing before `before` is needed any more. Takes effect with the next batches: segments wholly below

@@ -33,6 +33,9 @@ impl Journal for Failing {
     fn ration(&mut self, _: u64, _: u64) -> Result<storage::Space, String> {
         unreachable!("nobody asks")
     }
+    fn note_end(&mut self) -> Result<(), String> {
+        Ok(())
+    }
     fn call_roll(&mut self) -> bool {
         false
     }

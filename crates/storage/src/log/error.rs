@@ -33,7 +33,7 @@ pub enum LogError {
         /// The format version found; this program knows version 1.
         version: u16,
     },
-    /// The newest segment is not found. Nothing was changed.
+    /// The newest segment is not found, or not all of it. Nothing was changed.
     Missing {
         /// Where it was.
         file: String,
@@ -71,8 +71,9 @@ impl fmt::Display for LogError {
             ),
             LogError::Missing { file } => write!(
                 f,
-                "log: {file} held the newest records, and is gone, damaged or an older copy: put it back, or replace \
-                 the node. A cluster of one node may go on without those writes: remove the file `{}`",
+                "log: {file} held the newest records, and is gone, cut short, damaged or an older copy: put it back, \
+                 or remove the file `{}` to go on without them. A cluster of one node loses those writes; in any \
+                 other, the node is refused if it had promised them, and is to be replaced",
                 super::anchor::FILE
             ),
             LogError::Overlap { files: [older, newest] } => write!(

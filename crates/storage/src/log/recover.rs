@@ -88,11 +88,14 @@ pub(super) fn open<D: Disk>(
     }
     assert!(walk.next >= walk.durable, "the header that claims it is durable stands after it");
     let sequence = items.last().map_or(0, |item| item.header().segment);
-    let missed = anchor.missed(sequence);
+    let missed = anchor.missed(sequence, walk.next, &files);
     if let Some(file) = missed.clone().filter(|_| !config.may_be_short) {
         return Err(LogError::Missing { file });
     }
-    anchor.yield_to(walk.tail.map_or(0, |tail| tail.segment), &mut disk)?;
+    // What this start erases or does without, the next is not to miss.
+    if missed.is_some() || walk.tail.map_or(0, |tail| tail.segment) < anchor.sequence {
+        Anchor::default().write(&mut disk)?;
+    }
     let mut erase = walk.past_tail(&items);
     erase.extend(walk.remains(&mut disk, sequence)?);
     if !config.planted.is(Mutant::KeepPastTail) {

@@ -128,7 +128,14 @@ impl Pass {
             }
             let batch = window.get(self.offset, header.extent()).map_err(|e| e.reason)?;
             header.content(batch).ok_or("the content of a batch does not verify")?;
-            let (_, len) = header.roster(batch);
+            let (_, mut len) = header.roster(batch);
+            if len < header.extent() {
+                // Its roster was torn. The next batch stands in its place, unless that was written before the crash.
+                let next = window.get(self.offset + len, HEADER as u64).map_err(|e| e.reason)?;
+                if !matches!(Header::parse(next), Parsed::Header(it) if it.first == header.end()) {
+                    len = header.extent().min(segment.used - self.offset);
+                }
+            }
             (self.next, self.offset) = (header.end(), self.offset + len);
         }
         Ok(())

@@ -69,7 +69,7 @@ fn live(prng: &mut Prng, log: &mut Log<Shared>, model: &mut Model, segment: u64,
                 seen.recycled += u64::from(log.segments() < before);
             }
             8 => {
-                if log.maintain().is_err() {
+                if log.maintain().and_then(|()| log.note_end()).is_err() {
                     return;
                 }
             }

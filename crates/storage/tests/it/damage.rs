@@ -347,3 +347,64 @@ fn a_longer_file_of_another_log_costs_no_record_of_this_one() {
     own.inject(Fault::BitFlip { file: "wal-000001".into(), bit });
     assert_eq!(open(own, config(SEGMENT)).unwrap_err(), overlap);
 }
+
+fn replace(disk: &mut SimDisk, file: &str, bytes: &[u8]) {
+    disk.remove(file).unwrap();
+    disk.write_at(file, 0, bytes).unwrap();
+}
+
+/// It is refused, and one who only reads is told; without the anchor it goes on.
+fn lacks_its_end(mut disk: SimDisk, file: &str) {
+    let refused = open(disk.clone(), config(SEGMENT)).unwrap_err();
+    assert_eq!(refused, LogError::Missing { file: file.into() });
+    assert_eq!(open(disk.clone(), lenient()).unwrap().1.missed.as_deref(), Some(file));
+    disk.remove("anchor").unwrap();
+    let (log, recovery, found) = open(disk, config(SEGMENT)).unwrap();
+    goes_on(log, &recovery, &found);
+}
+
+#[test]
+fn a_newest_segment_that_was_cut_is_missed_after_a_crash() {
+    let (sound, file) = (batches(7, false), "wal-000002");
+    let bytes = sound.content(file).unwrap();
+    for len in (1..bytes.len()).step_by(73) {
+        let mut disk = sound.clone();
+        replace(&mut disk, file, &bytes[..len]);
+        lacks_its_end(disk, file);
+    }
+}
+
+/// A log whose last two batches are of its second life, which has noted its end.
+fn ended() -> SimDisk {
+    let (mut log, _, _) = open(batches(5, false), config(SEGMENT)).unwrap();
+    for seed in 0..2 {
+        log.append(&batch(&mut Prng::new(seed), log.next(), 1, 250)).unwrap();
+        log.sync().unwrap();
+    }
+    log.note_end().unwrap();
+    let mut disk = log.into_disk();
+    disk.crash_as(&mut Prng::new(0), sim::disk::Crash::LoseAll);
+    disk
+}
+
+#[test]
+fn once_the_end_is_noted_nothing_passes_for_a_torn_tail() {
+    let file = "wal-000002";
+    let mut older = ended();
+    replace(&mut older, file, &batches(5, false).content(file).unwrap());
+    lacks_its_end(older, file);
+    for byte in [20, 110] {
+        let mut rotten = ended();
+        rotten.inject(Fault::BitFlip { file: file.into(), bit: (1024 + byte) * 8 });
+        lacks_its_end(rotten, file);
+    }
+}
+
+#[test]
+fn the_anchor_of_an_older_release_still_names_its_segment() {
+    let mut disk = ended();
+    disk.write_at("anchor", 16, &[0; 20]).unwrap();
+    assert_eq!(open(disk.clone(), config(SEGMENT)).unwrap().1.next, Position(7));
+    disk.remove("wal-000002").unwrap();
+    lacks_its_end(disk, "wal-000002");
+}
