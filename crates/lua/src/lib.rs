@@ -13,6 +13,7 @@
 //! | `compile/` | text to operations, in one pass |
 //! | `code` | the operations |
 //! | `vm`, `run`, `operate` | [`Vm`]: calls; the loop over operations; what each does to values |
+//! | `price` | what all that costs |
 //! | `library/` | the libraries: base, string, table, math, bit, cjson, cmsgpack, struct |
 //!
 //! Left out: coroutines, and what reaches files, the system, the debugger or the collector.
@@ -31,6 +32,7 @@ mod heap;
 mod library;
 mod number;
 mod operate;
+mod price;
 mod run;
 mod table;
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub(crate) fn odd(number: f64) -> &'static str {
 }
 
 /// No longer text is a number: each operation of a script may read one.
-const LONGEST: usize = 1024;
+pub(crate) const LONGEST: usize = 1024;
 
 /// A number as `strtod` reads it, with blanks around it and nothing else.
 pub(crate) fn parse(text: &[u8]) -> Option<f64> {

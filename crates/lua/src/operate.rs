@@ -45,11 +45,17 @@ impl Vm<'_> {
         }
     }
 
+    /// Pays for looking a key up once more. The first time is how methods are found, and was paid with the operation.
+    fn refer(&mut self, nth: usize, key: &Value) -> Result<(), Fault> {
+        let len = if let Value::String(text) = key { text.len() } else { 0 };
+        if nth == 0 { Ok(()) } else { self.surcharge(1 + len / 64) }
+    }
+
     /// `value[key]`
     pub(crate) fn index(&mut self, value: &Value, key: &Value) -> Result<Value, Fault> {
         self.look_at(key);
         let mut value = value.clone();
-        for _ in 0..LOOPS {
+        for nth in 0..LOOPS {
             if let Value::Table(table) = &value {
                 let found = table.get(key);
                 if !found.is_nil() || table.meta().is_none() {
@@ -65,6 +71,7 @@ impl Vm<'_> {
                 }
                 next => value = next,
             }
+            self.refer(nth, key)?;
         }
         Err(Fault::Text("loop in gettable".into()))
     }
@@ -78,7 +85,7 @@ impl Vm<'_> {
     ) -> Result<(), Fault> {
         self.look_at(key);
         let mut value = value.clone();
-        for _ in 0..LOOPS {
+        for nth in 0..LOOPS {
             let next = match &value {
                 Value::Table(table) => {
                     let next = match table.meta() {
@@ -99,6 +106,7 @@ impl Vm<'_> {
                 }
                 next => value = next,
             }
+            self.refer(nth, key)?;
         }
         Err(Fault::Text("loop in settable".into()))
     }
@@ -124,7 +132,7 @@ impl Vm<'_> {
         first: &Value,
         second: &Value,
     ) -> Result<Value, Fault> {
-        if let (Some(a), Some(b)) = (first.to_number(), second.to_number()) {
+        if let (Some(a), Some(b)) = (self.number(first)?, self.number(second)?) {
             return Ok(Value::Number(match kind {
                 Arith::Add => a + b,
                 Arith::Sub => a - b,
@@ -160,7 +168,7 @@ impl Vm<'_> {
     }
 
     pub(crate) fn negate(&mut self, value: &Value) -> Result<Value, Fault> {
-        if let Some(number) = value.to_number() {
+        if let Some(number) = self.number(value)? {
             return Ok(Value::Number(-number));
         }
         match self.meta(value, "__unm") {
@@ -201,6 +209,7 @@ impl Vm<'_> {
     }
 
     fn join(&mut self, parts: &[Value]) -> Result<Value, Fault> {
+        parts.iter().try_for_each(|part| self.spell(part))?;
         let parts: Vec<_> = parts.iter().filter_map(Value::to_bytes).collect();
         let length = parts.iter().map(|part| part.len()).sum();
         self.room(length)?;

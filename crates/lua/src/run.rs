@@ -166,7 +166,7 @@ impl Vm<'_> {
                 let Some(Value::Table(table)) = self.operands.last() else {
                     unreachable!("the table")
                 };
-                table.fill(before as usize, values);
+                table.fill(before as usize, values, self.edition);
             }
             op => return self.repeat(op),
         }
@@ -184,7 +184,7 @@ impl Vm<'_> {
             Op::ForPrepare(at) => {
                 for (i, what) in ["initial value", "limit", "step"].into_iter().enumerate() {
                     let place = at + i as u16;
-                    let number = self.local(place).to_number();
+                    let number = self.number(&self.local(place))?;
                     let number = number
                         .ok_or_else(|| Fault::Text(format!("'for' {what} must be a number")))?;
                     self.set_local(place, Value::Number(number));

@@ -222,8 +222,13 @@ impl Table {
     }
 
     /// Puts values in the places after the first `before`, of which the last may be empty.
-    pub(crate) fn fill(&self, before: usize, values: Vec<Value>) {
+    pub(crate) fn fill(&self, before: usize, values: Vec<Value>, edition: stdx::Edition) {
         if self.len() == before {
+            if edition >= stdx::Edition::Sixth && !self.0.inside.borrow().others.is_empty() {
+                for place in before + 1..=before + values.len() {
+                    self.set(&Value::Number(place as f64), Value::Nil); // As in `{[2] = 'x', 1, 2}`.
+                }
+            }
             return self.extend(values);
         }
         for (place, value) in (before + 1..).zip(values) {

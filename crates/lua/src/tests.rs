@@ -422,3 +422,56 @@ fn the_least_offset_does_not_overflow() {
 fn an_argument_before_the_object_does_not_overflow() {
     assert_eq!(run("return ({[cmsgpack.pack] = type, f = table.foreach}):f(xpcall)"), "false");
 }
+
+/// What a script takes of steps in the fifth edition and in the sixth.
+fn prices(source: &str) -> [u64; 2] {
+    [Edition::Fifth, Edition::Sixth].map(|edition| {
+        let mut nobody = Nobody;
+        let mut vm = Vm::new(&mut nobody, Limits { edition, ..LIMITS });
+        vm.run("t", source.as_bytes()).expect(source);
+        LIMITS.steps - vm.steps()
+    })
+}
+
+#[test]
+fn the_sixth_edition_has_prices_for_numbers_as_text_and_for_chains() {
+    let before = "local s = '0.' .. ('1'):rep(998) local t = {} setmetatable(t, {__index = t, __newindex = t})";
+    for (source, more) in [
+        ("return s:len() + math.max(1, 2.5)", 0),
+        ("return tonumber('12.5')", 1),
+        ("return tonumber(s .. 'x')", 63),
+        ("return tonumber(s)", 2_000),
+        ("return math.max(s, s), bit.bor(s), string.char(s)", 8_000),
+        ("return s + s, -s", 6_000),
+        ("for i = 1, s do end", 2_000),
+        ("return cmsgpack.pack({[s] = 1})", 2_000),
+        ("return 7 .. 0.5", 1 + 8),
+        ("return tostring(0.5), pcall(error, 0.5)", 16),
+        ("return ('xx'):gsub('.', 0.5), ('x'):gsub('.', {x = 0.5})", 24),
+        ("return table.concat({1e308})", 136),
+        ("return cjson.encode({[0.5] = 1e308})", 8 + 136),
+        ("return ('%.99e %s %d'):format(1e308, 0.5, 1)", 136 + 99 + 8 + 3 * 2),
+        ("pcall(function() return t[s] end)", 99 * 16),
+        ("pcall(function() t[1] = 1 end)", 99),
+    ] {
+        let [old, new] = prices(&format!("{before} {source}"));
+        assert_eq!(new - old, more, "{source}");
+    }
+}
+
+#[test]
+fn what_the_sixth_edition_mends_stays_in_older_logs() {
+    let (memory, steps) = ("!it needs too much memory", "!it takes too many steps");
+    for (source, expected) in [
+        ("local n = 0 for k in pairs({[2] = 'x', 1, 2}) do n = n + 1 end return n", [steps, "2"]),
+        ("return ({[2] = 'x', [3] = 'y', 1, nil})[2]", ["x", "nil"]),
+        ("local s = ('b'):rep(1e5) return (struct.unpack(s, s))", ["98", memory]),
+        ("return cjson.encode('\\1\\127')", [r#""\u0001\u007f""#; 2]),
+    ] {
+        let run = |edition| run_within(Limits { edition, bytes: 1 << 20, ..LIMITS }, source);
+        assert_eq!([Edition::Fifth, Edition::Sixth].map(run), expected, "{source}");
+    }
+    // The older one finds out only when it pays for all that it has made.
+    let run = |edition| run_within(Limits { edition, ..LIMITS }, "cjson.encode(('\\1'):rep(3e6))");
+    assert_eq!([Edition::Fifth, Edition::Sixth].map(run), [steps, memory]);
+}

@@ -57,6 +57,9 @@ impl Node {
         if node == self.identity.node {
             return life != self.identity.life;
         }
+        if self.cluster.nodes.is_gone(node) {
+            return true;
+        }
         let silence = self.alive.silence(now, node, &self.config);
         self.peers.get(&node).is_some_and(|known| known.identity.life > life)
             || silence >= self.config.heartbeat * self.often() * SILENT

@@ -150,6 +150,11 @@ impl Census {
         self.pins.first().map(|(logged, id)| (self.state, *logged, *id))
     }
 
+    /// All groups, first those that need the oldest records.
+    pub(crate) fn by_age(&self) -> impl Iterator<Item = GroupId> {
+        self.pins.iter().map(|(_, id)| *id)
+    }
+
     /// How many groups there are.
     pub(crate) fn len(&self) -> usize {
         self.pins.len()

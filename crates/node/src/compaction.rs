@@ -5,6 +5,7 @@
 
 use crate::backup::BackedUp;
 use crate::message::GroupId;
+use crate::snapshot::Purpose;
 use crate::state::Node;
 use protocol::{Effects, Input};
 use stdx::{Mutant, Now};
@@ -24,6 +25,9 @@ const HOLD: u64 = 16 << 20;
 
 /// A follower that lacks more than this part of the state is served sooner by a snapshot.
 const HOLD_PART: u64 = 4;
+
+/// So many groups move on at once at most.
+const TOGETHER: usize = 128;
 
 impl Node {
     /// Starts a snapshot of `id` if its log outweighs its state, or if it pins the log of the whole node. What was
@@ -47,6 +51,7 @@ impl Node {
         if is_overdue {
             self.give_up_sending(id, log, out);
         }
+        self.end_needless_transfer(id);
         let group = &self.groups[&id];
         // As after a start: a snapshot would leave most of the log where it is, and slow down its being applied.
         let lags = 2 * group.queue.bytes() as u64 > group.raft.log_bytes() as u64 + group.redone
@@ -64,16 +69,44 @@ impl Node {
         self.unpin(now, out);
     }
 
-    /// Has the group move on that keeps the log long, if one does.
+    /// After a flush a new snapshot is far shorter than the rest of the one that is being sent.
+    fn end_needless_transfer(&mut self, id: GroupId) {
+        let group = self.groups.get_mut(&id).expect("just seen");
+        if let Some(view) = &group.view
+            && let Purpose::Send { to, .. } = view.purpose
+            && view.size.saturating_sub(view.bytes)
+                > 2 * group.machine.bytes() + self.config.snapshot_bytes / 4
+        {
+            group.raft.abandon_transfer(to);
+            self.end_view(id);
+        }
+    }
+
+    /// Has the groups move on that keep the log long, oldest first. Small ones go together, up to a chunk: each takes
+    /// two syncs, during which a busy group logs megabytes.
     pub(crate) fn unpin(&mut self, now: Now, out: &mut Effects<Node>) {
         self.watch_pins(now);
-        if let Some(pinning) = self.pinning()
-            && !self.halted(pinning)
-            && self.is_unoccupied(pinning)
-            && !self.groups[&pinning].line.is_reserved(now.mono)
-        {
-            self.move_on(now, pinning, out);
+        let Some((.., oldest)) = self.census.oldest() else { return };
+        if !self.is_to_move_on(now, oldest) {
+            return;
         }
+        let mut bytes = 0;
+        for id in self.census.by_age().take(TOGETHER).collect::<Vec<_>>() {
+            bytes += self.groups[&id].counted.bytes;
+            if id != oldest
+                && (bytes > self.config.chunk_bytes as u64 || !self.is_to_move_on(now, id))
+            {
+                break;
+            }
+            self.move_on(now, id, out);
+        }
+    }
+
+    fn is_to_move_on(&mut self, now: Now, id: GroupId) -> bool {
+        self.pins(id)
+            && !self.halted(id)
+            && self.is_unoccupied(id)
+            && !self.groups[&id].line.is_reserved(now.mono)
     }
 
     /// What entries are measured by: the bytes of a group's state that may be in memory, or `snapshot-bytes`.
@@ -244,13 +277,9 @@ impl Node {
             && self.fits(id)
     }
 
-    /// The group whose oldest record keeps the log long, if the log is several times what it need be. To write all
+    /// Whether the oldest record of a group keeps the log several times as long as it need be. To write all
     /// states anew then costs a quarter of what was logged at most. A small group does not wait for that beside large
     /// ones, but goes as if all were like it: together those cost another quarter at most.
-    fn pinning(&self) -> Option<GroupId> {
-        self.census.oldest().map(|(.., id)| id).filter(|id| self.pins(*id))
-    }
-
     fn pins(&self, id: GroupId) -> bool {
         let (state, oldest) =
             (self.census.oldest().map_or(0, |it| it.0), self.groups[&id].kept.logged);

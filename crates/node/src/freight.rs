@@ -63,6 +63,11 @@ pub(crate) struct Freight {
 }
 
 impl Freight {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.unanswered.is_empty()
+            && self.lanes.values().all(|it| it.line.is_empty() && it.travelling.is_empty())
+    }
+
     /// Whether a long request of this name, or a long answer to it, is on its way.
     pub(crate) fn carries(&self, now: Now, asker: Asker) -> bool {
         self.under_way.get(asker).is_some_and(|until| now.mono < until)

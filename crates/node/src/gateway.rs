@@ -88,7 +88,7 @@ pub(crate) struct Gateway {
     pub(crate) conns: Numbered<ConnId, Conn>,
     pub(crate) ops: Numbered<u64, Op>,
     /// The writes among `ops`.
-    writes: writes::Writes,
+    pub(crate) writes: writes::Writes,
     /// When which connection's request must be answered with an error.
     pub(crate) deadlines: BTreeSet<(Instant, ConnId)>,
     /// Connections that wait for the catalog to move.

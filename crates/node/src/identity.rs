@@ -51,11 +51,15 @@ pub(crate) fn probation(now: Now, config: &Config) -> Instant {
     if config.planted.is(Mutant::NoProbation) { Instant(0) } else { now.mono + config.election.0 }
 }
 
-/// About how long a `Base` is: beside thousands of idle groups they may be most of what is logged.
-pub(crate) fn weight_of_base(record: &Record) -> u64 {
-    const EACH: u64 = 48;
-    let Record::Base { replicas, .. } = record else { return 0 };
-    replicas.len() as u64 * EACH
+/// About how much of the log a record of the node's own takes: beside idle groups they may be most of what is logged.
+pub(crate) fn weight(record: &Record, config: &Config) -> u64 {
+    match record {
+        Record::Base { replicas, .. } => 48 * replicas.len() as u64,
+        Record::Moves(Moves { founders, gone }) => 4 * (founders.len() + gone.len()) as u64,
+        // Each is a batch. But snapshots make peers write notes: a few of those must not call for the next snapshot.
+        Record::Noted { .. } => (config.snapshot_bytes / 64).min(4_096),
+        _ => 0,
+    }
 }
 
 /// So often peers are told where a log ends that does not move.
@@ -300,6 +304,7 @@ impl Node {
         }
         if self.vouching.news {
             self.note(out);
+            self.unpin(now, out); // This node may be applying nothing.
         }
     }
 
@@ -307,9 +312,14 @@ impl Node {
     pub(crate) fn note(&mut self, out: &mut Effects<Node>) {
         let begin = self.vouching.upto(out.reached());
         let vouched = self.peers.iter().map(|(node, known)| (*node, known.vouched)).collect();
-        out.persist(Record::Noted { level: self.level, vouched });
+        self.persist_own(Record::Noted { level: self.level, vouched }, out);
         self.vouching.notes = (begin, out.reached());
         (self.vouching.is_on, self.vouching.news) = (true, false);
+    }
+
+    fn persist_own(&mut self, record: Record, out: &mut Effects<Node>) {
+        self.logged += weight(&record, &self.config);
+        out.persist(record);
     }
 
     /// Writes anew who this node is and what it holds: what is older may go.
@@ -317,15 +327,13 @@ impl Node {
         // First what was deleted: whoever finds no base after this one must not take it for what there is.
         let before = out.reached();
         if self.moves != Moves::default() {
-            out.persist(Record::Moves(self.moves.clone()));
+            self.persist_own(Record::Moves(self.moves.clone()), out);
         }
         // Only a founder has the first register in its configuration; an invitation may bring no later one.
         if self.cluster.nodes.version() > 0 || self.config.members.is_empty() {
             out.persist(Record::Cluster(self.cluster.clone()));
         }
-        let base = self.base();
-        self.logged += weight_of_base(&base);
-        out.persist(base);
+        self.persist_own(self.base(), out);
         self.base_at = before;
         if self.vouching.is_on {
             self.note(out);

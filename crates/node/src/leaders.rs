@@ -214,10 +214,10 @@ impl Node {
         others
     }
 
-    /// Arms the interval; a node without peers needs none.
+    /// Arms the interval; a node that never had peers needs none.
     pub(crate) fn place_leaders_on(&mut self, now: Now) {
         let next = now.mono + self.leaders_interval();
-        self.timers.set(Timer::Leaders, (self.cluster.nodes.len() > 1).then_some(next));
+        self.timers.set(Timer::Leaders, self.cluster.nodes.had_company().then_some(next));
     }
 
     /// A turn ends: follows what it has persisted, if it has.
@@ -234,7 +234,7 @@ impl Node {
         // A follower whose disk hangs is soon sent nothing more, perhaps before a pulse was due.
         let hangs =
             out.durable() < out.reached() && now.mono.since(pulse.last) > self.config.election.1;
-        if due && (written || hangs) && self.cluster.nodes.len() > 1 {
+        if due && (written || hangs) && self.cluster.nodes.had_company() {
             (pulse.sent, pulse.last) = (Some(now.mono), now.mono);
             out.send(self.identity.node, self.packet(Content::Synced));
         }

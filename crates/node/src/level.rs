@@ -41,6 +41,7 @@
 //! | 22 | a keyspace is dropped without nodes that are lost; N is counted anew after a merge |
 //! | 23 | a `default` that is lost is dropped for a new one; declarations go around nodes that are down; |
 //! | | entries of the fifth edition |
+//! | 24 | entries of the sixth; a split that waits for a drop says so |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -55,7 +56,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 23;
+pub const LEVEL: u16 = 24;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -64,7 +65,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         STRICT => Edition::Second,
         18 => Edition::Third,
         19..=22 => Edition::Fourth,
-        _ => Edition::Fifth,
+        23 => Edition::Fifth,
+        _ => Edition::Sixth,
     }
 }
 
@@ -206,6 +208,8 @@ pub(crate) const RECOUNT: u16 = 22;
 pub(crate) const RENEW: u16 = 23;
 /// And declarations that say who is down.
 pub(crate) const CREATE_WITHOUT: u16 = 23;
+/// And a refusal that does not call a drop a declaration.
+pub(crate) const NAMES_DROP: u16 = 24;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

@@ -43,6 +43,7 @@
 //! | `pacing` | followers that are behind take turns on the link to their node |
 //! | `freight` | so do long requests and answers |
 //! | `readiness` | whether a node that has started has caught up |
+//! | `loose_ends` | what it has begun and not ended |
 //! | `throttle` | how fast snapshots leave this node |
 //! | `machine` | the replicated state of a group; as a snapshot |
 //! | `backup`, `restore`, `replay` | a keyspace given away in chunks and entries; filled from them; a state from them |
@@ -89,6 +90,7 @@ mod invitation;
 mod leaders;
 mod level;
 mod liveness;
+mod loose_ends;
 mod machine;
 mod message;
 mod moves;

@@ -96,6 +96,9 @@ impl Node {
             self.listen_on(now);
             self.place_leaders_on(now);
             self.gossip_on(now);
+            // One that is gone may have had clients that wait, and an older release.
+            self.dismiss_absent(now, out);
+            self.raise_level(now, out);
         }
     }
 

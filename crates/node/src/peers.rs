@@ -403,13 +403,13 @@ impl Node {
         led.any(|id| self.groups[&id].info.keyspace.replica_on(node).is_some())
     }
 
-    /// Arms the interval; a node without peers needs none.
+    /// Arms the interval; a node that never had peers needs none.
     pub(crate) fn listen_on(&mut self, now: Now) {
         self.listen_until(now.mono + self.config.heartbeat);
     }
 
     fn listen_until(&mut self, next: Instant) {
-        self.timers.set(Timer::Alive, (self.cluster.nodes.len() > 1).then_some(next));
+        self.timers.set(Timer::Alive, self.cluster.nodes.had_company().then_some(next));
     }
 
     /// A group's timer has rung, perhaps early. One that is led here, and whose nodes all understand or are down, may

@@ -36,6 +36,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Third => 0x41,
         Edition::Fourth => 0x42,
         Edition::Fifth => 0x43,
+        Edition::Sixth => 0x44,
     }
 }
 

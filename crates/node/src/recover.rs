@@ -68,7 +68,7 @@ pub(crate) fn rebuild(
     sorted: Sorted,
 ) -> Node {
     let Start { config, identity, cluster, damage } = start;
-    let Sorted { found, moves, base_at, logged, orphans, quorums } = sorted;
+    let Sorted { found, moves, base_at, logged, orphans, quorums, .. } = sorted;
     let others = Others::of(outline);
     let base_at = others.oldest(base_at);
     let mut node = Node {

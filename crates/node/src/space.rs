@@ -6,13 +6,15 @@
 //! 1. cleans: when little more is free than its states take, whoever needs the oldest segment moves on (`vacate`), as
 //!    in a log-structured file system (Rosenblum and Ousterhout, section 3.3);
 //! 2. begins no snapshot that would not fit, and gives up one that no longer does; and a copy that is sent or received
-//!    for so long that cleaning could not go on after it;
+//!    for so long that cleaning could not go on after it; and files that only help to catch up (`scratch`);
 //! 3. tells all others when it is [short](Shortage) all the same, and how much it could hold, so that no more is
 //!    moved to it ([`Room`]).
 //!
 //! A gateway refuses a write if no majority of its group has room. It does so before anything is sent: a refusal in
 //! the log, as for memory, would fill the disk as well. A minority stops nobody; its nodes end when their disks are
 //! full. All this is a hint, on which no promise rests.
+
+mod scratch;
 
 use crate::api::Event;
 use crate::catalog::{CATALOG_GROUP, Room};
@@ -78,6 +80,7 @@ pub(crate) struct Disks {
     capacities: BTreeMap<NodeId, (u64, Instant)>,
     /// Whether the snapshots under way need nearly all the room that is left.
     pub(crate) is_tight: bool,
+    cramp: scratch::Cramp,
     /// Groups that write a snapshot as soon as one fits.
     pub(crate) put_off: BTreeSet<GroupId>,
     /// Goes up when replicas are written to.
@@ -122,6 +125,7 @@ impl Node {
         // After a start, entries that are not applied yet would pass for waste.
         let has_settled =
             now.mono.since(*self.disks.since.get_or_insert(now.mono)) > self.leaders_interval() * 2;
+        self.drop_scratch(now, space, out);
         if has_settled && !self.is_ample(space) {
             self.end_long_copies(now, space, out);
             self.clean(now, space, out);

@@ -1,7 +1,8 @@
 //! Entries for followers that are far behind a table on disk ([`raft::Config::spools`]): blocks of them in a table of
 //! the engine, which is scratch like every other.
 //!
-//! A spool holds no more bytes than the state, since then a snapshot is shorter; its oldest blocks go first. In memory
+//! A spool holds no more bytes than the state, since then a snapshot is shorter, or than memory would
+//! ([`Node::patience`]); its oldest blocks go first, and all of it when the disk fills (`space`). In memory
 //! are the block that is being filled and those that the engine has yet to write.
 
 use crate::api::Event;
@@ -161,7 +162,31 @@ impl Node {
         } else {
             spool.forget(|_, bytes| bytes > most)
         };
-        if let Some(upto) = gone.filter(|upto| group.raft.spooled().is_some_and(|at| at < *upto)) {
+        if let Some(upto) = gone {
+            self.unspool(now, id, upto, out);
+        }
+    }
+
+    /// Whether there are followers that need a group's spool, and all of them are given up.
+    pub(crate) fn spools_for_the_dead(&self, group: &Group) -> bool {
+        let is_dead =
+            |replica| group.info.keyspace.node_of(replica).is_none_or(|node| self.is_dead(node));
+        let mut behind = group.raft.left_behind().peekable();
+        behind.peek().is_some() && behind.all(is_dead)
+    }
+
+    /// All of a group's spool goes, and with it its file.
+    pub(crate) fn drop_spool(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        if let Some(spool) = &self.groups[&id].spool {
+            self.unspool(now, id, last_of(&spool.open).index, out);
+        }
+    }
+
+    fn unspool(&mut self, now: Now, id: GroupId, upto: u64, out: &mut Effects<Node>) {
+        let group = &self.groups[&id];
+        if let Some(spool) = &group.spool
+            && group.raft.spooled().is_some_and(|at| at < upto)
+        {
             let (keyspace, bytes) = (group.info.keyspace.name.clone(), spool.bytes());
             Node::event(out, Event::Unspooled { keyspace, bytes });
             if group.view.as_ref().is_some_and(|view| view.mark.index < upto) {

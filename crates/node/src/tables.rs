@@ -229,11 +229,16 @@ fn keys_of(entry: &raft::Entry) -> Vec<Vec<u8>> {
     named.map(<[u8]>::to_vec).collect()
 }
 
+/// How many bytes each of so many tables on disk may keep in memory.
+pub(crate) fn cache_share(config: &crate::Config, tables: usize) -> u64 {
+    let cache = config.tables.cache;
+    (cache / tables.max(1) as u64).max(LEAST_CACHE.min(cache))
+}
+
 impl Node {
     /// How many bytes each table on disk may keep in memory.
     pub(crate) fn cache_limit(&self) -> u64 {
-        let shares = (self.on_disk.len() as u64).max(1);
-        (self.config.tables.cache / shares).max(LEAST_CACHE.min(self.config.tables.cache))
+        cache_share(&self.config, self.on_disk.len())
     }
 
     /// Whether writes that add to a table in memory are to be refused.
@@ -381,6 +386,7 @@ impl Node {
                 let limit = share.max(self.cache_limit()).max(LEAST_BACKLOG);
                 self.outruns_disk(out)
                     || self.takes_no_snapshot(id, self.identity.node)
+                    || group.staging.is_none() && self.is_too_cramped(id)
                     || group.staging.as_ref().is_some_and(|it| it.loading.machine.is_behind(limit))
             }
             _ => false,

@@ -36,6 +36,7 @@ mod language;
 mod large;
 mod leaders;
 mod leaving;
+mod leftovers;
 mod leisure;
 mod levels;
 mod liveness;

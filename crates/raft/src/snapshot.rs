@@ -76,6 +76,12 @@ impl Raft {
         }
     }
 
+    /// The followers that lack entries which have left this leader's memory.
+    pub fn left_behind(&self) -> impl Iterator<Item = NodeId> {
+        let followers = self.leads().into_iter().flat_map(|leader| leader.followers.iter());
+        followers.filter(|(_, it)| it.matched < self.base().index).map(|(id, _)| *id)
+    }
+
     /// Whether a follower still takes what was written during its snapshot, and more of it than a compaction would
     /// leave: it would need the next snapshot at once. Entries are taken for equally long.
     pub fn has_convalescent(&self) -> bool {

@@ -18,14 +18,23 @@ pub enum Edition {
     /// Level 23: a SCAN ends after many keys that are due; long keys count towards what scans load; WATCH takes a key
     /// that is due for one that was removed.
     Fifth,
+    /// Level 24: scripts pay for numbers that they read or write as text, and for chains of metatables; escapes in
+    /// JSON and results of `struct.unpack` need room; a table's constructor stores no key twice.
+    Sixth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 5] =
-        [Edition::First, Edition::Second, Edition::Third, Edition::Fourth, Edition::Fifth];
+    pub const ALL: [Edition; 6] = [
+        Edition::First,
+        Edition::Second,
+        Edition::Third,
+        Edition::Fourth,
+        Edition::Fifth,
+        Edition::Sixth,
+    ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Fifth;
+    pub const NEWEST: Edition = Edition::Sixth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -51,6 +51,7 @@ impl Run<'_> {
         let instead =
             instead.or_else(|| Some(vec![self.archivist.said(planned?, &self.scan.there)]));
         self.send(client, request.db, instead.as_deref().unwrap_or(&request.commands));
+        self.leave_soon(client, &request.commands);
     }
 
     /// The same of a probe, which goes on until all is answered.
@@ -170,13 +171,19 @@ impl Run<'_> {
             return self.watch_patience(client);
         }
         self.counters.add("clients that lost patience", 1);
-        let Some(link) = self.hang_up(client) else { return };
-        if link.conn.0.is_multiple_of(2) {
-            // A node that is down needs no telling.
-            let _ = self.world.request(link.node, Request::Closed { conn: link.conn });
-        } else {
+        if it.link.as_ref().is_some_and(|link| link.conn.0.is_multiple_of(2)) {
+            self.close(client);
+        } else if let Some(link) = self.hang_up(client) {
             self.deserted.push(link);
         }
+    }
+
+    /// Its node sees the connection close, and gives up what is under way on it.
+    pub(crate) fn close(&mut self, client: usize) {
+        let Some(link) = self.hang_up(client) else { return };
+        let _ = self.world.request(link.node, Request::Closed { conn: link.conn }); // Unless it is down.
+        let lost = link.pending.iter().filter_map(|it| it.number);
+        self.seen.given_up.extend(lost.map(|number| (number, self.world.now().0)));
     }
 
     /// What the client was waiting for, it will never hear. Answers the connection that it had.

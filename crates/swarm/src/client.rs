@@ -57,6 +57,8 @@ pub(crate) struct Link {
     pub(crate) pending: VecDeque<Pending>,
     /// Whether it has said what it says first.
     pub(crate) greeted: bool,
+    /// Whether the client has closed its half.
+    pub(crate) has_ended: bool,
 }
 
 /// A command without its reply.
@@ -76,6 +78,7 @@ impl Link {
             replies: ReplyParser::new(),
             pending: VecDeque::new(),
             greeted: false,
+            has_ended: false,
         }
     }
 

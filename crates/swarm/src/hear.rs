@@ -111,7 +111,10 @@ impl Run<'_> {
     fn reply(&mut self, node: NodeId, conn: ConnId, bytes: &[u8]) -> Result<(), Verdict> {
         if let Some(link) = self.deserted.iter_mut().find(|link| link.conn == conn) {
             link.answers(bytes).map_err(Verdict::Unsafe)?;
-            self.deserted.retain(|link| !link.pending.is_empty());
+            if link.pending.is_empty() {
+                self.deserted.retain(|link| link.conn != conn);
+                let _ = self.world.request(node, Request::Closed { conn }); // Unless it is down.
+            }
         }
         let Some(client) = self.holder(node, conn) else { return Ok(()) };
         let mut digest = Digest::default();
@@ -119,7 +122,7 @@ impl Run<'_> {
         self.world.note(digest.finish());
         let link = self.clients[client].link.as_mut().expect("it holds the connection");
         let answers = link.answers(bytes).map_err(Verdict::Unsafe)?;
-        let idle = link.pending.is_empty();
+        let (idle, has_ended) = (link.pending.is_empty(), link.has_ended);
         for (pending, reply) in answers {
             let number = self.clients[client].number;
             self.world.record(Some(node), || What::Reply {
@@ -128,6 +131,10 @@ impl Run<'_> {
                 text: describe::reply(&reply),
             });
             self.learn(client, &pending, &reply).map_err(Verdict::Unsafe)?;
+        }
+        if idle && has_ended {
+            self.counters.add("half-closed connections answered", 1);
+            self.close(client);
         }
         if idle {
             self.clients[client].round += 1;

@@ -1,4 +1,4 @@
-//! After the faults: the healed cluster must settle, answer everybody, and agree.
+//! After the faults: the healed cluster must settle, answer everybody, agree, and leave no loose ends.
 
 use crate::client::Probe;
 use crate::report::Verdict;
@@ -6,9 +6,12 @@ use crate::rot::unrepaired;
 use crate::run::{PEACE, Run, TICK};
 use crate::setup::{Profile, Setup, Workload};
 use crate::workload::{Source, keys};
-use node::{CATALOG_GROUP, Catalog, Detector, Node};
+use node::{CATALOG_GROUP, Catalog, Detector, Node, Request};
 use std::collections::{BTreeMap, BTreeSet};
 use stdx::{Duration, NodeId, Prng};
+
+/// Longer than a node keeps anything for one that may come back.
+const TIED_UP: Duration = Duration::from_secs(150);
 
 /// In half of the clusters that can find a way around it, one link is cut for the peace: one way, or both. Not where
 /// nodes come and go: who passes packets on may leave, and a newcomer needs its own link to the catalog's leader.
@@ -235,6 +238,33 @@ impl Run<'_> {
             }
         }
         None
+    }
+
+    /// All clients go, and all that the nodes have begun must end.
+    pub(crate) fn tie_up(&mut self) -> Result<(), Verdict> {
+        for link in self.clients.iter_mut().filter_map(|it| it.link.take()) {
+            let _ = self.world.request(link.node, Request::Closed { conn: link.conn });
+        }
+        self.clients.iter_mut().for_each(|it| it.round += 1); // No probe comes back.
+        self.outlast_loose_ends()?;
+        self.outlast_loose_ends() // Those that came of ending the first.
+    }
+
+    fn outlast_loose_ends(&mut self) -> Result<(), Verdict> {
+        let (mut left, end) = (self.loose_ends(), self.world.now() + TIED_UP);
+        while let Some((node, what)) = left.first() {
+            if self.world.now() >= end {
+                return Err(Verdict::Stuck(format!("node {node} is never rid of {what}")));
+            }
+            self.go(self.world.now() + TICK)?;
+            left = &left & &self.loose_ends();
+        }
+        Ok(())
+    }
+
+    fn loose_ends(&self) -> BTreeSet<(NodeId, String)> {
+        let cores = self.living().into_iter().filter_map(|id| Some((id, self.world.core(id)?)));
+        cores.flat_map(|(id, core)| core.loose_ends().into_iter().map(move |it| (id, it))).collect()
     }
 
     /// Puts together what world, history and logs have counted.

@@ -40,6 +40,8 @@ pub(crate) enum Token {
     Probe(usize, u64),
     /// A client's patience is at its end.
     Patience(usize),
+    /// A hasty client closes its connection, or its half of it.
+    Leave(usize),
     /// The engine of a node has done what it was asked.
     Engine(NodeId),
 }
@@ -52,6 +54,7 @@ impl Token {
             Token::Probe(client, round) => 2 | (client as u64) << 8 | round << 24,
             Token::Patience(client) => 3 | (client as u64) << 8,
             Token::Engine(node) => 4 | node.0 << 8,
+            Token::Leave(client) => 5 | (client as u64) << 8,
         }
     }
 
@@ -62,6 +65,7 @@ impl Token {
             1 => Token::Ask(client),
             2 => Token::Probe(client, token >> 24),
             4 => Token::Engine(NodeId(token >> 8)),
+            5 => Token::Leave(client),
             _ => Token::Patience(client),
         }
     }
@@ -263,7 +267,8 @@ impl<'a> Run<'a> {
         self.make_peace();
         self.settle()?;
         self.probe()?;
-        self.converge()
+        self.converge()?;
+        self.tie_up()
     }
 
     pub(crate) fn go(&mut self, until: Instant) -> Result<(), Verdict> {
@@ -349,6 +354,7 @@ impl<'a> Run<'a> {
             }
             Token::Probe(..) => {}
             Token::Patience(client) => self.impatient(client),
+            Token::Leave(client) => self.leave(client),
             Token::Engine(node) => self.engine_done(node),
         }
         Ok(())

@@ -173,14 +173,22 @@ fn flags(value: &Value) -> Result<Vec<String>, String> {
 impl Library {
     /// A library by its text, which is run once to see what it registers; and its name.
     pub fn load(code: &[u8]) -> Result<(String, Library), Reply> {
+        Library::run(code, &mut 0)
+    }
+
+    /// Adds to `spent` what that took, in steps.
+    fn run(code: &[u8], spent: &mut u64) -> Result<(String, Library), Reply> {
+        /// It runs at one node, while others wait for that.
+        const STEPS: u64 = LIMITS.steps / 10;
+        /// To set up a machine.
+        const EACH: u64 = 1_000;
         let (name, body) = head(code).map_err(|why| Reply::err(format!("ERR {why}")))?;
         let (db, registry) = (Db::default(), Rc::new(Registry::default()));
         let view = View::new(&db, Context::default());
         let mut redis = Redis::new(Access::Read(&view), Vec::new(), Reach::Near, false);
         redis.registry = Some(Rc::clone(&registry));
         redis.edition = stdx::Edition::NEWEST; // No log depends on it.
-        // It runs at one node, while others wait for that.
-        let mut vm = Vm::new(&mut redis, Limits { steps: LIMITS.steps / 10, ..LIMITS });
+        let mut vm = Vm::new(&mut redis, Limits { steps: STEPS, ..LIMITS });
         let table = library(vm.heap(), true);
         vm.globals().set_field("redis", table);
         vm.globals().freeze();
@@ -198,6 +206,7 @@ impl Library {
                 return Err(error(&text));
             }
         }
+        *spent += EACH + STEPS - vm.steps() + registry.bytes.get() as u64;
         drop(vm);
         let functions = registry.functions.take().into_iter();
         let functions: BTreeMap<_, _> = functions.map(|(name, (_, it))| (name, it)).collect();
@@ -293,5 +302,13 @@ pub fn restore(payload: &[u8]) -> Result<Vec<(String, Library)>, Reply> {
         .ok_or_else(|| Reply::err("ERR DUMP payload version or checksum are wrong"))?;
     let codes = rdb::codes(body, MOST)
         .ok_or_else(|| Reply::err("ERR given payload has no functions, or something else"))?;
-    codes.iter().map(|code| Library::load(code)).collect()
+    // Beyond what it takes to compile them, all together may do what one script may.
+    let (mut spent, most) = (0, LIMITS.steps + 2 * body.len() as u64);
+    let load = |code| match spent > most {
+        true => Err(Reply::err(
+            "ERR these libraries take too long to load at once: use FUNCTION LOAD for each",
+        )),
+        false => Library::run(code, &mut spent),
+    };
+    codes.iter().map(|code| &code[..]).map(load).collect()
 }

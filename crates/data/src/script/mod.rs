@@ -275,7 +275,12 @@ impl Reach {
         (keyspace_of(key), tag, self == Reach::TaggedOwn && tag == key)
     }
 
-    /// Whether a key is surely where those are that were named.
+    /// Orders keys so that those of one home stand together.
+    pub(super) fn rank(self, key: &[u8]) -> impl Ord {
+        (self.home(key), key)
+    }
+
+    /// Whether a key is surely where those are that were `named`, in the order of [`Reach::rank`].
     pub(super) fn covers(
         self,
         named: &[&[u8]],
@@ -286,7 +291,7 @@ impl Reach {
         match self {
             Reach::Free => keyspace_of(key).is_none_or(|name| !is_foreign(name)),
             Reach::Near if named.is_empty() => here.0.is_none(),
-            _ => named.iter().any(|known| self.home(known) == here),
+            _ => named.binary_search_by_key(&here, |known| self.home(known)).is_ok(),
         }
     }
 }

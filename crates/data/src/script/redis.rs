@@ -64,7 +64,7 @@ pub(super) fn library(heap: &Heap, registers: bool) -> Value {
 pub(super) struct Redis<'s, 'd, 'c> {
     pub(super) caller: Option<&'s mut Caller<'c>>,
     access: Access<'s, 'd>,
-    /// KEYS.
+    /// KEYS, in the order of [`Reach::rank`]: each call looks for its own among them.
     keys: Vec<&'s [u8]>,
     reach: Reach,
     writes: bool,
@@ -88,10 +88,11 @@ type Answer = Result<Reply, String>;
 impl<'s, 'd> Redis<'s, 'd, '_> {
     pub(super) fn new(
         access: Access<'s, 'd>,
-        keys: Vec<&'s [u8]>,
+        mut keys: Vec<&'s [u8]>,
         reach: Reach,
         writes: bool,
     ) -> Self {
+        keys.sort_by_cached_key(|key| reach.rank(key));
         let view = match &access {
             Access::Read(view) => *view,
             Access::Write(writer) => &writer.view(),
@@ -215,7 +216,9 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             let name = spec.name.to_uppercase();
             return Err(format!("ERR {name} goes beyond the keys that a script may touch here"));
         }
-        let stranger = named.find(|key| !self.keys.contains(key) && (misses || !self.is_near(key)));
+        let rank = |key| self.reach.rank(key);
+        let is_named = |key| self.keys.binary_search_by_key(&rank(key), |it| rank(it)).is_ok();
+        let stranger = named.find(|key| !is_named(*key) && (misses || !self.is_near(key)));
         let Some(key) = stranger else { return Ok(()) };
         let key = String::from_utf8_lossy(key);
         Err(match (misses, self.reach) {

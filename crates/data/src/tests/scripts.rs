@@ -164,3 +164,27 @@ fn the_third_edition_differs_and_the_second_stays() {
         assert!(said[0].contains(before) && said[1].contains(after), "{script}: {said:?}");
     }
 }
+
+#[test]
+fn each_of_many_keys_is_found_in_whatever_order_they_are_named() {
+    let touch = "for _, key in ipairs(KEYS) do redis.call('set', key, 1) redis.call('set', key .. 'x', 1) end \
+                 return redis.call('get', 'k50:x')";
+    let mut keys: Vec<String> =
+        (0..50).flat_map(|n| [format!("k{n}:a"), format!("k{n}")]).collect();
+    Prng::new(1).shuffle(&mut keys);
+    let script: Args =
+        ["EVAL_NEAR", touch, "100"].into_iter().chain(keys.iter().map(String::as_str)).collect();
+    let mut db = Db::default();
+    assert!(seen(&execute(&mut db, at(1, 1), &script)).contains("k50:x"));
+    assert_eq!(db.len(), 200);
+}
+
+#[test]
+fn libraries_that_are_restored_together_share_their_steps() {
+    let code =
+        b"#!lua name=a\nlocal s = ('x'):rep(3e7) redis.register_function('f', function() end)";
+    let restore =
+        |count| crate::script::restore(&crate::rdb::libraries((0..count).map(|_| &code[..])));
+    assert_eq!(restore(5).unwrap().len(), 5);
+    assert!(seen(&restore(20).unwrap_err()).contains("too long to load at once"));
+}

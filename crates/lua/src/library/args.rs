@@ -3,7 +3,7 @@
 use crate::number;
 use crate::table::Table;
 use crate::value::Value;
-use crate::vm::Fault;
+use crate::vm::{Fault, Vm};
 use alloc::borrow::Cow;
 
 fn wrong(args: &[Value], i: usize, expected: &str) -> Fault {
@@ -15,17 +15,22 @@ pub(super) fn any(args: &[Value], i: usize) -> Result<&Value, Fault> {
     args.get(i).ok_or_else(|| Fault::Argument(i + 1, "value expected".into()))
 }
 
-pub(super) fn number(args: &[Value], i: usize) -> Result<f64, Fault> {
-    args.get(i).and_then(Value::to_number).ok_or_else(|| wrong(args, i, "number"))
+pub(super) fn number(vm: &mut Vm<'_>, args: &[Value], i: usize) -> Result<f64, Fault> {
+    vm.number(args.get(i).unwrap_or(&Value::Nil))?.ok_or_else(|| wrong(args, i, "number"))
 }
 
-pub(super) fn integer(args: &[Value], i: usize) -> Result<i64, Fault> {
-    Ok(number::integer(number(args, i)?))
+pub(super) fn integer(vm: &mut Vm<'_>, args: &[Value], i: usize) -> Result<i64, Fault> {
+    Ok(number::integer(number(vm, args, i)?))
 }
 
 /// As [`integer`], where nil or nothing means `usual`.
-pub(super) fn integer_or(args: &[Value], i: usize, usual: i64) -> Result<i64, Fault> {
-    if is_none(args, i) { Ok(usual) } else { integer(args, i) }
+pub(super) fn integer_or(
+    vm: &mut Vm<'_>,
+    args: &[Value],
+    i: usize,
+    usual: i64,
+) -> Result<i64, Fault> {
+    if is_none(args, i) { Ok(usual) } else { integer(vm, args, i) }
 }
 
 pub(super) fn is_none(args: &[Value], i: usize) -> bool {

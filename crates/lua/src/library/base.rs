@@ -66,12 +66,13 @@ fn collect(_: &mut Vm<'_>, _: Vec<Value>) -> Results {
 }
 
 fn error(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let level = args::integer_or(&given, 1, 1)?;
+    let level = args::integer_or(vm, &given, 1, 1)?;
     let value = given.into_iter().next().unwrap_or(Value::Nil);
     let place = match usize::try_from(level.wrapping_sub(1)) {
         Ok(outwards) => vm.place(outwards),
         Err(_) => String::new(),
     };
+    vm.spell(&value)?;
     Err(Fault::Thrown(match value.to_bytes() {
         Some(text) if !place.is_empty() => vm.heap.string([place.as_bytes(), &text].concat()),
         _ => value,
@@ -114,8 +115,8 @@ fn ipairs(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
     Ok(vec![Value::Native(0, IPAIRS_NEXT), given[0].clone(), Value::Number(0.0)])
 }
 
-fn ipairs_next(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let index = Value::Number(args::number(&given, 1)? + 1.0);
+fn ipairs_next(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
+    let index = Value::Number(args::number(vm, &given, 1)? + 1.0);
     let value = args::table(&given, 0)?.get(&index);
     if value.is_nil() { one(Value::Nil) } else { Ok(vec![index, value]) }
 }
@@ -207,12 +208,12 @@ fn raw_set(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     one(given[0].clone())
 }
 
-fn select(_: &mut Vm<'_>, mut given: Vec<Value>) -> Results {
+fn select(vm: &mut Vm<'_>, mut given: Vec<Value>) -> Results {
     let count = given.len() as i64;
     if matches!(given.first(), Some(Value::String(text)) if **text == *b"#") {
         return super::number((count - 1) as f64);
     }
-    let from = args::integer(&given, 0)?;
+    let from = args::integer(vm, &given, 0)?;
     let from = if from < 0 { count + from } else { from.min(count) };
     if from < 1 {
         return Err(Fault::Argument(1, "index out of range".into()));
@@ -221,9 +222,9 @@ fn select(_: &mut Vm<'_>, mut given: Vec<Value>) -> Results {
 }
 
 fn to_number(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let base = args::integer_or(&given, 1, 10)?;
+    let base = args::integer_or(vm, &given, 1, 10)?;
     if base == 10 {
-        return one(args::any(&given, 0)?.to_number().map_or(Value::Nil, Value::Number));
+        return one(vm.number(args::any(&given, 0)?)?.map_or(Value::Nil, Value::Number));
     }
     let base = u32::try_from(base).ok().filter(|base| (2..=36).contains(base));
     let base = base.ok_or_else(|| Fault::Argument(2, "base out of range".into()))?;
@@ -257,6 +258,7 @@ fn to_string(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     if !function.is_nil() {
         return vm.call(&function, vec![value.clone()]);
     }
+    vm.spell(value)?;
     one(match value {
         Value::String(_) => value.clone(),
         _ => vm.heap.string(value.show()),
@@ -267,10 +269,10 @@ fn kind(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     one(vm.heap.string(args::any(&given, 0)?.kind()))
 }
 
-fn unpack(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
+fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let table = args::table(&given, 0)?;
-    let from = args::integer_or(&given, 1, 1)?;
-    let to = args::integer_or(&given, 2, table.len() as i64)?;
+    let from = args::integer_or(vm, &given, 1, 1)?;
+    let to = args::integer_or(vm, &given, 2, table.len() as i64)?;
     if from > to {
         return Ok(Vec::new());
     }

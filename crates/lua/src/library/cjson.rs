@@ -25,6 +25,7 @@ fn encode(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 fn write(vm: &mut Vm<'_>, value: &Value, out: &mut Vec<u8>, depth: usize) -> Result<(), Fault> {
     vm.spend(1)?;
     vm.room(out.len())?;
+    vm.spell(value)?;
     match value {
         Value::Nil | Value::Null => out.extend(b"null"),
         Value::Bool(value) => out.extend(value.to_string().as_bytes()),
@@ -34,7 +35,7 @@ fn write(vm: &mut Vm<'_>, value: &Value, out: &mut Vec<u8>, depth: usize) -> Res
         Value::Number(number) => out.extend(number::show(*number).as_bytes()),
         Value::String(text) => {
             vm.spend(text.len() / 16)?;
-            quote(text, out);
+            quote(vm, text, out)?;
         }
         Value::Table(_) if depth == DEPTH => {
             return fail(format!("Cannot serialise, excessive depth ({})", DEPTH + 1));
@@ -69,11 +70,12 @@ fn write_object(
         if !core::mem::take(&mut first) {
             out.push(b',');
         }
+        vm.spell(&next)?;
         match &next {
             Value::Number(number) => {
                 out.extend(format!("\"{}\"", number::show(*number)).as_bytes());
             }
-            Value::String(name) => quote(name, out),
+            Value::String(name) => quote(vm, name, out)?,
             _ => return fail("Cannot serialise table: table key must be a number or string"),
         }
         out.push(b':');
@@ -106,7 +108,12 @@ fn length(vm: &mut Vm<'_>, table: &Table) -> Result<Option<usize>, Fault> {
     Ok((count > 0).then_some(highest))
 }
 
-fn quote(text: &[u8], out: &mut Vec<u8>) {
+fn quote(vm: &mut Vm<'_>, text: &[u8], out: &mut Vec<u8>) -> Result<(), Fault> {
+    if vm.edition >= stdx::Edition::Sixth {
+        let long = text.iter().filter(|it| matches!(it, 0..=7 | 11 | 14..=31 | 127)).count();
+        vm.room(out.len() + text.len() + 5 * long)?;
+    }
+    let hex = |digit: u8| b"0123456789abcdef"[usize::from(digit)];
     out.push(b'"');
     for byte in text {
         match byte {
@@ -116,11 +123,12 @@ fn quote(text: &[u8], out: &mut Vec<u8>) {
             10 => out.extend(b"\\n"),
             12 => out.extend(b"\\f"),
             13 => out.extend(b"\\r"),
-            0..=31 | 127 => out.extend(format!("\\u{byte:04x}").as_bytes()),
+            0..=31 | 127 => out.extend([b'\\', b'u', b'0', b'0', hex(byte >> 4), hex(byte & 15)]),
             other => out.push(*other),
         }
     }
     out.push(b'"');
+    Ok(())
 }
 
 fn decode(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {

@@ -10,7 +10,7 @@ pub(super) static ALL: &[(&str, Run)] = &[
     ("pack", pack),
     ("unpack", |vm, given| unpack(vm, &given, usize::MAX, false)),
     ("unpack_limit", |vm, given| {
-        let limit = usize::try_from(args::integer(&given, 1)?).unwrap_or(0);
+        let limit = usize::try_from(args::integer(vm, &given, 1)?).unwrap_or(0);
         unpack(vm, &given, limit, true)
     }),
     ("unpack_one", |vm, given| unpack(vm, &given, 1, true)),
@@ -104,7 +104,7 @@ fn write_table(
     let (mut key, mut entries, mut highest, mut places) = (Value::Nil, 0, 0.0_f64, true);
     while let Some((next, _)) = vm.next(table, &key)? {
         vm.spend(1)?;
-        let place = next.to_number().filter(|place| *place > 0.0 && libm::floor(*place) == *place);
+        let place = vm.number(&next)?.filter(|place| *place > 0.0 && libm::floor(*place) == *place);
         places &= place.is_some();
         highest = highest.max(place.unwrap_or(0.0));
         entries += 1;
@@ -135,7 +135,7 @@ fn write_table(
 fn unpack(vm: &mut Vm<'_>, given: &[Value], limit: usize, tells: bool) -> Results {
     let text = args::text(given, 0)?;
     let offset = if tells {
-        args::integer_or(given, if limit == 1 && given.len() < 3 { 1 } else { 2 }, 0)?
+        args::integer_or(vm, given, if limit == 1 && given.len() < 3 { 1 } else { 2 }, 0)?
     } else {
         0
     };

@@ -21,7 +21,7 @@ pub(super) fn format(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     one(vm.build(|vm, out| write(vm, &given, out))?)
 }
 
-fn write(vm: &Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
+fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
     let template = args::text(given, 0)?;
     let (mut rest, mut next) = (&template[..], 1);
     while let Some((byte, after)) = rest.split_first() {
@@ -38,7 +38,8 @@ fn write(vm: &Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
         let directive = Directive::read(&mut rest)?;
         let letter = rest.first().copied().unwrap_or(0);
         rest = rest.get(1..).unwrap_or_default();
-        let text = directive.write(letter, given, next)?;
+        vm.surcharge(2)?;
+        let text = directive.write(vm, letter, given, next)?;
         vm.room(out.len() + text.len())?;
         out.extend_from_slice(&text);
         next += 1;
@@ -82,10 +83,18 @@ impl Directive {
         Ok(read)
     }
 
-    fn write(&self, letter: u8, given: &[Value], i: usize) -> Result<Vec<u8>, Fault> {
+    fn write(
+        &self,
+        vm: &mut Vm<'_>,
+        letter: u8,
+        given: &[Value],
+        i: usize,
+    ) -> Result<Vec<u8>, Fault> {
         let precision = self.precision.unwrap_or(6);
-        let number = |text: fn(f64, &Directive, usize) -> String| {
-            let value = args::number(given, i)?;
+        let mut number = |text: fn(f64, &Directive, usize) -> String| {
+            let value = args::number(vm, given, i)?;
+            vm.spell(&Value::Number(value))?;
+            vm.surcharge(precision)?;
             let text = if value.is_finite() {
                 text(value.abs(), self, precision)
             } else {
@@ -96,9 +105,9 @@ impl Directive {
             Ok(self.signed(negative, text, value.is_finite()))
         };
         let text = match letter {
-            b'c' => vec![args::integer(given, i)? as u8],
+            b'c' => vec![args::integer(vm, given, i)? as u8],
             b'd' | b'i' => {
-                let value = args::integer(given, i)?;
+                let value = args::integer(vm, given, i)?;
                 self.signed(
                     value < 0,
                     self.whole(value.unsigned_abs().to_string()),
@@ -106,7 +115,7 @@ impl Directive {
                 )
             }
             b'u' | b'o' | b'x' | b'X' => {
-                let value = args::number(given, i)?;
+                let value = args::number(vm, given, i)?;
                 // What is too large for 63 bits may still fit into 64.
                 let bits = if value < 0.0 { integer(value).cast_unsigned() } else { value as u64 };
                 let (prefix, digits) = match letter {
@@ -126,9 +135,12 @@ impl Directive {
             b'g' => number(|value, this, precision| general(value, precision, this.alternate))?,
             b'G' => number(|value, this, precision| general(value, precision, this.alternate))?
                 .to_ascii_uppercase(),
-            b'q' => return Ok(quoted(&args::text(given, i)?)),
-            b's' => {
+            b'q' | b's' => {
                 let text = args::text(given, i)?;
+                vm.spell(&given[i])?;
+                if letter == b'q' {
+                    return Ok(quoted(&text));
+                }
                 text[..text.len().min(self.precision.unwrap_or(usize::MAX))].to_vec()
             }
             other => {

@@ -49,15 +49,15 @@ fn part(text: &[u8], from: i64, to: i64) -> &[u8] {
 
 fn sub(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let text = args::text(&given, 0)?;
-    let part = part(&text, args::integer(&given, 1)?, args::integer_or(&given, 2, -1)?);
+    let part = part(&text, args::integer(vm, &given, 1)?, args::integer_or(vm, &given, 2, -1)?);
     one(vm.string(part.to_vec())?)
 }
 
 fn byte(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let text = args::text(&given, 0)?;
-    let from = args::integer_or(&given, 1, 1)?;
+    let from = args::integer_or(vm, &given, 1, 1)?;
     let from = place(from, text.len()) as i64;
-    let part = part(&text, from, args::integer_or(&given, 2, from)?);
+    let part = part(&text, from, args::integer_or(vm, &given, 2, from)?);
     vm.spend(part.len())?;
     if part.len() >= 8_000 {
         return Err(Fault::Text("string slice too long".into()));
@@ -67,7 +67,7 @@ fn byte(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 
 fn char(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let byte = |i| {
-        let code = u8::try_from(args::integer(&given, i)?);
+        let code = u8::try_from(args::integer(vm, &given, i)?);
         code.map_err(|_| Fault::Argument(i + 1, "invalid value".into()))
     };
     let bytes = (0..given.len()).map(byte).collect::<Result<Vec<u8>, Fault>>()?;
@@ -76,7 +76,7 @@ fn char(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 
 fn repeat(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let text = args::text(&given, 0)?;
-    let count = usize::try_from(args::integer(&given, 1)?).unwrap_or(0);
+    let count = usize::try_from(args::integer(vm, &given, 1)?).unwrap_or(0);
     vm.room(text.len().saturating_mul(count))?;
     let count = if text.is_empty() { 0 } else { count };
     one(vm.string(text.repeat(count))?)
@@ -108,7 +108,8 @@ fn all_captured(matcher: &mut Matcher<'_, '_, '_>, whole: (usize, usize)) -> Res
 
 fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
     let (text, pattern) = (args::text(given, 0)?, args::text(given, 1)?);
-    let start = place(args::integer_or(given, 2, 1)?, text.len()).saturating_sub(1).min(text.len());
+    let start =
+        place(args::integer_or(vm, given, 2, 1)?, text.len()).saturating_sub(1).min(text.len());
     let plain = given.get(3).is_some_and(Value::is_true);
     vm.read(pattern.len())?;
     let special = pattern.iter().any(|byte| b"^$*+?.([%-".contains(byte));
@@ -177,7 +178,7 @@ fn gmatch_next(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let state = args::table(&given, 0)?.clone();
     let parts = [state.at(1), state.at(2)];
     let (text, pattern) = (args::text(&parts, 0)?, args::text(&parts, 1)?);
-    let start = usize::try_from(args::integer(&[state.at(3)], 0)?).unwrap_or(usize::MAX);
+    let start = usize::try_from(args::integer(vm, &[state.at(3)], 0)?).unwrap_or(usize::MAX);
     let mut matcher = Matcher::new(vm, &text, &pattern);
     for at in start..=text.len() {
         matcher.captures.clear();
@@ -197,7 +198,7 @@ fn gsub(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
         let kind = given.get(2).map_or("no value", Value::kind);
         return Err(Fault::Argument(3, format!("string/function/table expected, got {kind}")));
     }
-    let most = args::integer_or(&given, 3, i64::MAX)?;
+    let most = args::integer_or(vm, &given, 3, i64::MAX)?;
     let anchored = pattern.first() == Some(&b'^');
     let (mut out, mut at, mut count) = (Vec::new(), 0, 0);
     while count < most {
@@ -237,12 +238,14 @@ fn replacement(
     let new = match with {
         Value::Table(_) => vm.index(with, &captures[0])?,
         Value::String(_) | Value::Number(_) => {
+            vm.spell(with)?;
             let template = with.to_bytes().expect("it has some");
             vm.spend(template.len() / 16)?;
             return fill(vm, &template, &captures, whole);
         }
         function => vm.call(function, captures)?.into_iter().next().unwrap_or(Value::Nil),
     };
+    vm.spell(&new)?;
     match new.to_bytes() {
         Some(bytes) => Ok(bytes.into_owned()),
         None if !new.is_true() => Ok(whole.to_vec()),

@@ -128,17 +128,17 @@ fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Faul
                 continue;
             }
             Part::Int(size, _) => {
-                let value = integer(args::number(given, i)?);
+                let value = integer(args::number(vm, given, i)?);
                 let mut bytes = value.to_le_bytes().to_vec();
                 bytes.resize(size, if value < 0 { 255 } else { 0 });
                 out.extend(format.ordered(bytes));
             }
             Part::Float => {
-                let value = plain(args::number(given, i)?) as f32;
+                let value = plain(args::number(vm, given, i)?) as f32;
                 out.extend(format.ordered(value.to_le_bytes().into()));
             }
             Part::Double => {
-                let value = plain(args::number(given, i)?);
+                let value = plain(args::number(vm, given, i)?);
                 out.extend(format.ordered(value.to_le_bytes().into()));
             }
             Part::Chars(count) => {
@@ -164,7 +164,7 @@ fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Faul
 
 fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let (text, data) = (args::text(&given, 0)?, args::text(&given, 1)?);
-    let start = args::integer_or(&given, 2, 1)?;
+    let start = args::integer_or(vm, &given, 2, 1)?;
     let start = usize::try_from(start.wrapping_sub(1))
         .map_err(|_| Fault::Argument(3, "offset must be 1 or greater".into()))?;
     vm.read(text.len())?;
@@ -173,6 +173,9 @@ fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     while let Some((part, before)) = format.next(at)? {
         vm.spend(1)?;
         at += before;
+        if vm.edition >= stdx::Edition::Sixth {
+            vm.room(16 * values.len())?; // As in a list.
+        }
         let rest = data.get(at..).ok_or_else(short)?;
         let size = match (part, values.last()) {
             (Part::Int(size, _), _) => size,

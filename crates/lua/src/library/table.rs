@@ -26,11 +26,12 @@ fn concat(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 fn join(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
     let table = args::table(given, 0)?;
     let between = if args::is_none(given, 1) { Default::default() } else { args::text(given, 1)? };
-    let from = args::integer_or(given, 2, 1)?;
-    let to = args::integer_or(given, 3, table.len() as i64)?;
+    let from = args::integer_or(vm, given, 2, 1)?;
+    let to = args::integer_or(vm, given, 3, table.len() as i64)?;
     for place in from..=to {
         vm.spend(1)?;
         let part = table.get(&at(place));
+        vm.spell(&part)?;
         let Some(bytes) = part.to_bytes() else {
             let kind = part.kind();
             let text = format!("invalid value ({kind}) at index {place} in table for 'concat'");
@@ -92,7 +93,7 @@ fn insert(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let end = table.len() as i64 + 1;
     let place = match given.len() {
         2 => end,
-        3 => args::integer(&given, 1)?,
+        3 => args::integer(vm, &given, 1)?,
         _ => return Err(Fault::Text("wrong number of arguments to 'insert'".into())),
     };
     vm.spend(usize::try_from(end.saturating_sub(place)).unwrap_or(0))?;
@@ -106,7 +107,7 @@ fn insert(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 fn remove(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let table = args::table(&given, 0)?;
     let end = table.len() as i64;
-    let place = args::integer_or(&given, 1, end)?;
+    let place = args::integer_or(vm, &given, 1, end)?;
     if place < 1 || place > end {
         return Ok(Vec::new());
     }

@@ -203,6 +203,11 @@ impl Nodes {
         node.0 < self.next && !self.all.contains_key(&node)
     }
 
+    /// Whether there is or was more than one. Who is left alone has yet to see to what the others left behind.
+    pub(crate) fn had_company(&self) -> bool {
+        self.len() > 1 || self.next > 2
+    }
+
     /// Numbers below this one were given out.
     pub fn next(&self) -> u64 {
         self.next

@@ -167,13 +167,18 @@ impl Catalog {
     }
 
     /// Whether a move is under way that others wait for. Not one of a partition without a majority: only its
-    /// leader could end it, and it may never have one again.
+    /// leader could end it, and it may never have one again. Recalled amid the change of voters, it needs two.
     pub(crate) fn is_busy(&self, up: Able<'_>) -> bool {
-        self.moves().filter(|(_, it)| it.is_underway()).any(|(partition, Move { from, .. })| {
-            self.served_by(partition.group)
-                .is_some_and(|(it, _)| is_leaderless(it.contract.replication))
-                || partition.enough((&nodes(from), from), majority(from.len()), up).is_ok()
-        })
+        self.moves().filter(|(_, it)| it.is_underway()).any(
+            |(partition, Move { from, to, stage, .. })| {
+                let agree = |side: &[_]| {
+                    partition.enough((&nodes(side), side), majority(side.len()), up).is_ok()
+                };
+                self.served_by(partition.group)
+                    .is_some_and(|(it, _)| is_leaderless(it.contract.replication))
+                    || agree(from) && (*stage != Stage::Recalled || agree(to))
+            },
+        )
     }
 
     /// A partition whose move cannot go on, and holds up all others.

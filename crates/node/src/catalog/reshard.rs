@@ -295,7 +295,9 @@ impl Catalog {
             && let Some(declared) = self.iter().find(|it| !it.active)
         {
             let declared = &declared.name;
-            return Err(format!("keyspace {declared} is being declared: try again when it is"));
+            let is_drop = self.level >= crate::level::NAMES_DROP && self.is_dropping(declared);
+            let how = if is_drop { "dropped" } else { "declared" };
+            return Err(format!("keyspace {declared} is being {how}: try again when it is"));
         }
         let Planned { contract, slice, from, to } = keyspace.plan(cut)?;
         if self.level < crate::level::PLACES && contract.has_many_places() {

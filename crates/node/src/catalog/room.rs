@@ -27,13 +27,24 @@ impl Room {
         self.sizes.get(&partition.group).copied().unwrap_or(0)
     }
 
+    /// What a new replica takes. The files of a table, once they are there, make the capacity less; their pages may
+    /// be half empty.
+    fn needed(&self, (keyspace, partition): (&Keyspace, &Partition)) -> u64 {
+        let size = self.size(partition);
+        let files =
+            if keyspace.contract.table == TableKind::Disk { size.saturating_mul(2) } else { 0 };
+        size.saturating_add(crate::space::as_states(files))
+    }
+
     pub(super) fn beside(&self, catalog: &Catalog) -> Left<'_> {
         let mut bytes = self.capacities.clone();
         for (keyspace, partition) in catalog.partitions() {
-            let size = self.size(partition);
-            for (_, node) in
+            for place @ (_, node) in
                 partition.members.iter().filter(|it| !keyspace.contract.is_witness(it.0))
             {
+                let is_new = partition.move_underway().is_some_and(|it| !it.from.contains(place));
+                let size =
+                    if is_new { self.needed((keyspace, partition)) } else { self.size(partition) };
                 bytes.entry(*node).and_modify(|left| *left = left.saturating_sub(size));
             }
         }
@@ -42,15 +53,6 @@ impl Room {
 }
 
 impl Left<'_> {
-    /// What a new replica takes. The files of a table, once they are there, make the capacity less; their pages may
-    /// be half empty.
-    fn needed(&self, (keyspace, partition): (&Keyspace, &Partition)) -> u64 {
-        let size = self.room.size(partition);
-        let files =
-            if keyspace.contract.table == TableKind::Disk { size.saturating_mul(2) } else { 0 };
-        size.saturating_add(crate::space::as_states(files))
-    }
-
     /// Whether `target` can take the place of `source`.
     pub(super) fn admits(
         &self,
@@ -59,12 +61,12 @@ impl Left<'_> {
         target: NodeId,
     ) -> bool {
         of.0.contract.witness_of(&of.1.members) == Some(source)
-            || self.bytes.get(&target).is_none_or(|left| *left >= self.needed(of))
+            || self.bytes.get(&target).is_none_or(|left| *left >= self.room.needed(of))
     }
 
     /// Counts a new replica with keys on `node`; refused if it does not fit.
     pub(super) fn take(&mut self, of: (&Keyspace, &Partition), node: NodeId) -> Result<(), String> {
-        let needed = self.needed(of);
+        let needed = self.room.needed(of);
         let Some(left) = self.bytes.get_mut(&node) else { return Ok(()) };
         *left = left.checked_sub(needed).ok_or_else(|| {
             format!(

@@ -38,6 +38,10 @@ impl Writes {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.open.is_empty() && self.fences.is_empty() && self.leaves.is_empty()
+    }
+
     /// The oldest that is open.
     pub(super) fn low_water(&self, group: GroupId) -> Option<u64> {
         self.open.range((group, 0)..).next().filter(|it| it.0 == group).map(|it| it.1)

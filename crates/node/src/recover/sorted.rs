@@ -88,6 +88,8 @@ pub(super) struct Found {
 #[derive(Debug, Default)]
 pub(crate) struct Sorted {
     pub(super) found: BTreeMap<GroupId, Found>,
+    /// How many of them have their tables on disk.
+    on_disk: usize,
     pub(super) moves: Moves,
     pub(super) base_at: Position,
     pub(super) logged: u64,
@@ -114,7 +116,9 @@ impl Sorted {
                 _ => {}
             }
         }
-        Sorted { found, moves, ..Sorted::default() }
+        let on_disk =
+            found.values().filter(|it| it.info.table() == crate::contract::TableKind::Disk).count();
+        Sorted { found, on_disk, moves, ..Sorted::default() }
     }
 
     /// Chooses the groups whose entries are applied as they are read; whether there are any.
@@ -149,9 +153,10 @@ impl Sorted {
         found.map_or(Ok(()), |found| found.redo((config, share), (at, record), engine))
     }
 
-    /// How many bytes each table on disk keeps in memory.
+    /// How many bytes each table on disk keeps in memory. With less than it had, a long value that was changed
+    /// there would be loaded and written whole for each entry.
     fn share(&self, config: &Config) -> u64 {
-        config.tables.cache / self.found.len().max(1) as u64
+        crate::tables::cache_share(config, self.on_disk)
     }
 
     /// Takes the next record. Without an engine, tables on disk stay in memory until the node's first steps.
@@ -161,7 +166,7 @@ impl Sorted {
         (at, record): (Position, Record),
         engine: Option<&mut Engine<'_>>,
     ) -> Result<(), String> {
-        self.logged += crate::identity::weight_of_base(&record);
+        self.logged += crate::identity::weight(&record, config);
         match record {
             Record::Base { lost, .. } => {
                 self.base_at = at;

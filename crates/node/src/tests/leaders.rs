@@ -15,7 +15,7 @@ pub(super) struct Cluster {
     pub(super) down: Vec<Option<SimDisk>>,
     pub(super) configure: Box<dyn Fn(u64) -> Config>,
     mail: VecDeque<(NodeId, NodeId, Packet)>,
-    engines: Vec<Engine<SimDisk>>,
+    pub(super) engines: Vec<Engine<SimDisk>>,
     /// The write under way at each node, and when it ends.
     writes: Vec<Option<(u64, Batch)>>,
     /// How long each disk takes, in milliseconds.

@@ -253,7 +253,7 @@ fn sound_replicas_are_given_up_by_one_record_and_raise_no_alarm() {
     cluster.pass(10_000);
     assert!(cluster.core(0).catalog().get("x").is_none());
     let written = cluster.core(0).logged - before;
-    assert!(written < 8_000, "{written} bytes");
+    assert!(written < 8_000 + 4 * 4_096, "{written} bytes, with what four notes count for");
     let alarm =
         |it: &(usize, Output)| matches!(it, (0, Output::Event(crate::Event::Damaged { .. })));
     assert!(!cluster.told.iter().any(alarm));

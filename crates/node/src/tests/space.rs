@@ -11,6 +11,8 @@ const SHORT: &str = "-OOM disk space is short for keyspace";
 struct Filling {
     cluster: Cluster,
     capacity: Vec<u64>,
+    /// Whether the files of tables count as well.
+    with_tables: bool,
 }
 
 impl Filling {
@@ -28,15 +30,22 @@ impl Filling {
             ..config(n)
         });
         cluster.does(format!("KEYSPACE CREATE k {clauses}").trim_end());
-        let mut disks =
-            Filling { cluster, capacity: mebibytes.iter().map(|it| it * MIB).collect() };
+        let mut disks = Filling {
+            cluster,
+            with_tables: false,
+            capacity: mebibytes.iter().map(|it| it * MIB).collect(),
+        };
         disks.look(600);
         disks
     }
 
     fn used(&mut self, n: usize) -> u64 {
         let Some((_, log)) = &mut self.cluster.nodes[n] else { return 0 };
-        log.disk_mut().list().unwrap().iter().map(|(_, len)| len).sum()
+        let mut files = log.disk_mut().list().unwrap();
+        if self.with_tables {
+            files.extend(self.cluster.engines[n].disk().list().unwrap());
+        }
+        files.iter().map(|(_, len)| len).sum()
     }
 
     /// What the server does, so many times.
@@ -310,7 +319,9 @@ fn a_follower_that_takes_no_snapshot_does_not_keep_its_leader_from_cleaning() {
 
 /// The third has an old `k` of 2.5 MiB, and takes ten seconds to get the new one from the first.
 fn amid_transfer(mebibytes: &[u64], clauses: &str, planted: Planted) -> Filling {
-    let slow = move |n| Config { planted, transfer_rate: MIB / 4, ..config(n) };
+    let mut tables = config(1).tables;
+    tables.cache = MIB / 4;
+    let slow = move |n| Config { planted, tables, transfer_rate: MIB / 4, ..config(n) };
     let mut disks = Filling::with(mebibytes, clauses, slow);
     disks.cluster.does("KEYSPACE LEADER k TO 1");
     assert!((0..160).all(|key| disks.sets(key)));
@@ -342,7 +353,7 @@ impl Filling {
     fn catches_up(&mut self) -> usize {
         self.look(6_000);
         let applied = |n| self.cluster.core(n).groups[&self.partition().group].machine.applied();
-        assert_eq!(applied(2), applied(0), "it stays behind");
+        assert_eq!(applied(2), applied(0), "it stays behind: {:?}", self.cluster.core(2).disks);
         let told = self.cluster.told.iter();
         told.filter(|it| matches!(it.1, Output::Event(crate::Event::CopyEnded { .. }))).count()
     }
@@ -404,4 +415,58 @@ fn a_leader_does_not_send_the_rest_of_a_snapshot_that_its_follower_has_given_up(
     let given_up = disks.cluster.now();
     disks.has_staged(1);
     assert!(disks.cluster.now() - given_up < 2_000, "the rest takes five simulated seconds");
+}
+
+#[test]
+fn a_spool_for_the_dead_goes_so_that_writes_go_on() {
+    let roomy = |n| Config { snapshot_bytes: 8 * MIB, ..config(n) };
+    let mut disks = Filling::with(&[24; 3], "TABLE disk", roomy);
+    disks.with_tables = true;
+    disks.cluster.crash(2);
+    disks.look(2_000);
+    let refused = (0..2_000).filter(|key| !disks.sets(key % 10)).count();
+    let told = |it: &(usize, Output)| matches!(it.1, Output::Event(crate::Event::Unspooled { .. }));
+    // Entries come to a spool in bursts, here of more than the reserve.
+    assert!(refused < 5 && disks.cluster.told.iter().any(told), "{refused}");
+    disks.cluster.start(2);
+    disks.catches_up();
+}
+
+#[test]
+fn a_table_that_fills_the_disk_of_its_receiver_is_removed_and_waits_until_it_fits() {
+    let mut disks = amid_transfer(&[100; 3], "TABLE disk", Planted::NONE);
+    disks.with_tables = true;
+    disks.leave(2, 0);
+    disks.capacity[2] += 3 * MIB;
+    disks.look(8_000);
+    assert!(disks.cluster.core(2).groups[&disks.partition().group].staging.is_none());
+    disks.cluster.does("FLUSHALL");
+    assert_eq!(disks.catches_up(), 1);
+}
+
+#[test]
+fn what_was_flushed_is_not_sent_to_its_end() {
+    let mut disks = amid_transfer(&[100; 3], "TABLE disk", Planted::NONE);
+    disks.cluster.does("FLUSHALL");
+    disks.look(600);
+    let applied = |n| disks.cluster.core(n).groups[&disks.partition().group].machine.applied();
+    assert_eq!(applied(2), applied(0), "the rest would have taken 7 s");
+}
+
+#[test]
+fn a_table_on_its_way_counts_with_the_files_that_it_will_have() {
+    let slow = |n| Config { transfer_rate: MIB / 4, ..config(n) };
+    let mut disks = Filling::with(&[100; 4], "TABLE disk", slow);
+    disks.cluster.does("KEYSPACE CREATE l TABLE disk");
+    for name in ["k", "l"] {
+        disks.says(&format!("KEYSPACE MOVE {name} TO 1,2,3"));
+        disks.look(1_000);
+        (0..128)
+            .for_each(|key| _ = disks.says(&format!("SET {name}:{key} {}", "v".repeat(16 << 10))));
+    }
+    disks.capacity[3] = 18 * MIB; // For 6.4 MiB of states; each takes 3.6.
+    disks.look(1_000);
+    assert_eq!(disks.says("KEYSPACE MOVE k TO 1,2,4"), "+OK");
+    let said = disks.says("KEYSPACE MOVE l TO 1,2,4");
+    assert!(said.contains("has room for 2 MiB more"), "{said}");
 }

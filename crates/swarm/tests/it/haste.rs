@@ -6,7 +6,12 @@ use swarm::{Options, run_seed};
 
 #[test]
 fn promises_are_kept_to_clients_that_give_up_soon() {
-    hold(0..40, &["answered unknown"], Options::hasty);
+    let events = [
+        "answered unknown",
+        "connections closed amid a request",
+        "half-closed connections answered",
+    ];
+    hold(0..40, &events, Options::hasty);
 }
 
 #[test]

@@ -1,0 +1,140 @@
+//! What must not stay for good: traces of nodes that are gone, and a log that only idle groups need.
+
+use super::leaders::Cluster;
+use super::placement::cluster;
+use super::*;
+use crate::{DEFAULT_GROUP, LEVEL};
+
+/// Two nodes, of which the first holds and leads all.
+fn pair(with: impl Fn(Config) -> Config + 'static) -> Cluster {
+    let mut pair = cluster(&["", ""], move |it| with(Config { rebalance: false, ..it }));
+    pair.does("KEYSPACE MOVE default TO 1");
+    pair.comes_to_rest();
+    pair
+}
+
+impl Cluster {
+    fn until(&mut self, what: &str, holds: impl Fn(&Node) -> bool) {
+        let came = (0..60_000).any(|_| {
+            self.pass(1);
+            holds(self.core(0))
+        });
+        assert!(came, "never {what}");
+    }
+
+    fn strike(&mut self, node: u64) {
+        self.does(&format!("NODE DECOMMISSION {node}"));
+        self.until("struck out", |it| it.cluster.nodes.is_gone(NodeId(node)));
+    }
+
+    fn log_bytes(&self, n: usize) -> u64 {
+        self.nodes[n].as_ref().expect("it runs").1.live_bytes()
+    }
+}
+
+#[test]
+fn nothing_is_given_to_clients_of_a_node_that_was_struck_out() {
+    let mut pair = pair(|it| it);
+    pair.ask(1, "BLPOP jobs 0");
+    pair.until("waits", |it| it.awaited.contains(&DEFAULT_GROUP));
+    pair.strike(2);
+    pair.crash(1);
+    assert_eq!(pair.says("RPUSH jobs a"), ":1");
+    assert_eq!(pair.says("LLEN jobs"), ":1");
+}
+
+#[test]
+fn nor_to_those_of_an_earlier_life_of_a_lone_node() {
+    let mut alone = cluster(&[""], |it| it);
+    alone.ask(0, "BLPOP jobs 0");
+    alone.pass(100);
+    alone.crash(0);
+    alone.start(0);
+    assert_eq!(alone.says("RPUSH jobs a"), ":1");
+    assert_eq!(alone.says("LLEN jobs"), ":1");
+}
+
+#[test]
+fn who_is_left_alone_forgets_what_the_other_has_said_and_raises_the_level() {
+    let mut pair = pair(|it| Config { level: LEVEL + 1 - it.node.0 as u16, ..it });
+    assert_eq!((pair.core(0).level(), pair.core(0).leaders.held.len()), (LEVEL - 1, 1));
+    pair.strike(2);
+    pair.until("forgotten", |it| it.leaders.held.is_empty());
+    assert_eq!(pair.core(0).level(), LEVEL);
+}
+
+#[test]
+fn a_move_whose_target_dies_amid_the_change_of_voters_holds_up_no_other() {
+    let mut five = cluster(&[""; 5], |it| Config { rebalance: false, ..it });
+    five.does("KEYSPACE CREATE k REPLICATION raft N=1");
+    five.says("KEYSPACE MOVE k TO 1");
+    five.comes_to_rest();
+    let id = five.core(0).catalog().get("k").unwrap().partitions[0].group;
+    five.does("KEYSPACE MOVE k TO 5");
+    five.until("joint", |it| it.groups[&id].raft.configuration().is_joint());
+    five.crash(4);
+    five.pass(10_000);
+    five.strike(3);
+}
+
+#[test]
+fn a_split_that_waits_for_a_drop_says_so() {
+    let mut three = cluster(&[""; 3], |it| Config { rebalance: false, ..it });
+    three.does("KEYSPACE CREATE k REPLICATION raft N=1");
+    three.says("KEYSPACE MOVE k TO 3");
+    three.comes_to_rest();
+    three.crash(2);
+    three.pass(5_000);
+    three.says("KEYSPACE DROP k");
+    let said = three.says("KEYSPACE SPLIT default AT m");
+    assert!(said.contains("k is being dropped"), "{said}");
+}
+
+#[test]
+fn many_idle_groups_move_on_as_fast_as_a_busy_one_writes() {
+    let mut alone = cluster(&[""], |it| Config { chunk_bytes: 64 << 10, ..it });
+    alone.does("KEYSPACE CREATE idle PARTITIONS 256");
+    let longest = (0..300).map(|_| {
+        alone.does(&format!("SET hot {}", "v".repeat(32 << 10)));
+        alone.log_bytes(0)
+    });
+    let longest = longest.max().expect("some");
+    assert!(longest < 4 << 20, "{longest} bytes, where groups move on after 2 MiB");
+}
+
+#[test]
+fn a_node_that_only_notes_what_others_write_releases_its_log_and_then_rests() {
+    let mut pair = pair(|it| Config { snapshot_bytes: 256 << 10, ..it });
+    for _ in 0..200 {
+        pair.does("SET a 1");
+        pair.pass(400);
+    }
+    assert!(pair.core(1).groups[&crate::CATALOG_GROUP].snapshots > 0);
+    pair.pass(5_000);
+    let before = [0, 1].map(|n| pair.log_bytes(n));
+    pair.pass(5_000);
+    assert_eq!([0, 1].map(|n| pair.log_bytes(n)), before);
+}
+
+#[test]
+fn groups_in_memory_take_nothing_of_the_cache_that_a_start_has_for_tables_on_disk() {
+    let mut alone = cluster(&[""], |mut config| {
+        config.tables.cache = 8 << 20;
+        Config { chunk_bytes: 64 << 10, snapshot_bytes: 8 << 20, ..config }
+    });
+    alone.does("KEYSPACE CREATE idle PARTITIONS 256");
+    alone.does("KEYSPACE CREATE d TABLE disk");
+    for field in 0..400 {
+        alone.says(&format!("HSET d:hash {} {}", field % 40, "v".repeat(10_000)));
+    }
+    alone.crash(0);
+    let (mut engine, mut loads) = (engine().0, 0);
+    let mut counting = |ask: storage::table::Ask| {
+        loads += usize::from(matches!(ask, storage::table::Ask::Load { .. }));
+        engine.carry_out(ask).map_err(|it| it.to_string())
+    };
+    let log = Log::open(alone.down[0].take().unwrap(), LogConfig::default()).unwrap();
+    let (config, now) = ((alone.configure)(1), alone.time());
+    crate::start(log, config, now, Prng::new(0), Some(&mut counting), &mut |_, _| {}).unwrap();
+    assert!(loads < 10, "{loads}");
+}
