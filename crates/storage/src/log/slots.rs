@@ -42,7 +42,8 @@ pub(super) struct Slots {
     /// And the disk has room for so many.
     room: usize,
     highest: u32,
-    ready: Vec<u32>,
+    /// With the lengths of their files: one that grew with its batches may never have become whole.
+    ready: Vec<(u32, u64)>,
     /// Slots with their lengths that a start has found released. They wait for the first sync: what has released them
     /// may be a file of another node, and then this one does not start.
     released: Vec<(u32, u64)>,
@@ -107,7 +108,11 @@ impl Slots {
 
     /// A slot found that holds only what was released.
     pub(super) fn found_released(&mut self, slot: u32, len: u64) {
-        if self.would_keep(len) { self.ready.push(slot) } else { self.released.push((slot, len)) }
+        if self.would_keep(len) {
+            self.ready.push((slot, len));
+        } else {
+            self.released.push((slot, len));
+        }
     }
 
     fn would_keep(&self, len: u64) -> bool {
@@ -122,7 +127,7 @@ impl Slots {
     /// From now on no more slots are ready than fit into `bytes`, or one.
     pub(super) fn limit(&mut self, disk: &mut impl Disk, bytes: u64) -> Result<(), LogError> {
         self.room = usize::try_from(bytes / self.segment_bytes).unwrap_or(usize::MAX).max(1);
-        for slot in self.ready.split_off(self.room.min(self.ready.len())) {
+        for (slot, _) in self.ready.split_off(self.room.min(self.ready.len())) {
             self.found_unused(disk, slot, self.segment_bytes)?;
         }
         Ok(())
@@ -134,7 +139,7 @@ impl Slots {
         disk: &mut impl Disk,
         is_missing: impl Fn(u32) -> bool,
     ) {
-        for slot in self.ready.extract_if(.., |slot| is_missing(*slot)) {
+        for (slot, _) in self.ready.extract_if(.., |(slot, _)| is_missing(*slot)) {
             let _ = disk.remove(&name(slot)); // Closes it.
         }
     }
@@ -152,7 +157,7 @@ impl Slots {
         len: u64,
     ) -> Result<(), LogError> {
         if self.would_keep(len) {
-            self.ready.push(slot);
+            self.ready.push((slot, len));
         } else {
             disk.remove(&name(slot))?;
             self.folder_dirty = true;
@@ -176,7 +181,7 @@ impl Slots {
             self.prepare(disk)?;
         }
         let begun = self.filling.take_if(|_| self.ready.is_empty());
-        Ok(begun.unwrap_or_else(|| (self.ready.remove(0), self.segment_bytes)))
+        Ok(begun.unwrap_or_else(|| self.ready.remove(0)))
     }
 
     /// Writes and syncs one piece of zeros ahead, if any is missing.
@@ -202,7 +207,7 @@ impl Slots {
         }
         self.filling = None;
         self.sync_folder(disk)?;
-        self.ready.push(slot);
+        self.ready.push((slot, self.segment_bytes));
         Ok(())
     }
 
@@ -230,7 +235,14 @@ impl Slots {
             self.found_unused(disk, slot, len)?;
         }
         released.try_for_each(|segment| {
-            assert!(!self.ready.contains(&segment.slot), "a slot is ready or in use, never both");
+            assert!(
+                self.ready.iter().all(|it| it.0 != segment.slot),
+                "a slot is ready or in use, never both"
+            );
+            if self.would_keep(segment.size) {
+                self.ready.push((segment.slot, segment.len.max(segment.used)));
+                return Ok(());
+            }
             self.found_unused(disk, segment.slot, segment.size)
         })
     }

@@ -113,7 +113,8 @@ fn run(seed: u64, planted: Planted, seen: &mut Seen) -> Result<(), String> {
                     if prng.chance(1, 2) { prng.below(60) } else { u64::MAX };
                 live(&mut prng, &mut log, &mut model, segment, seen);
             }
-            Err(_) => seen.crashes_in_open += 1,
+            Err(storage::LogError::Disk(_)) => seen.crashes_in_open += 1,
+            Err(why) => return Err(format!("life {life}: refused after mere crashes: {why}")),
         }
         let crash = match prng.below(8) {
             0 => Crash::Process,
