@@ -33,7 +33,7 @@
 //! - Nothing is appended after a cut before whatever past it could be read as valid was erased, durably.
 //! - No sector but that of a header begins as one, whatever the records hold.
 //! - A segment is overwritten only once two durable headers say that it is not needed, so that losing the
-//!   last batch (which cannot be told from a torn one) never makes a recycled segment look damaged.
+//!   last batch (which may pass for a torn one) never makes a recycled segment look damaged.
 //! - What is in memory of a table on disk goes before what the engine holds; nothing unwritten is forgotten.
 //! - A frozen view shows exactly what the table held when it was frozen.
 #![forbid(unsafe_code)]
