@@ -188,10 +188,7 @@ impl Store {
         ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), Ticket> {
         match self {
-            Store::Memory(table) => needs.keys.iter().try_for_each(|key| match table.get(key) {
-                Lookup::Ready(_) => Ok(()),
-                Lookup::Missing(ticket) => Err(ticket),
-            }),
+            Store::Memory(table) => table.want(&needs.keys),
             Store::Disk(table) => table.want(needs, ahead),
         }
     }

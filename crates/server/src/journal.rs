@@ -163,10 +163,15 @@ impl LogThread {
     }
 
     /// Ends the thread once the write under way is done, and closes the log's files.
-    pub(crate) fn join(self) {
+    pub(crate) fn join(mut self) {
         let _ = self.orders.send(Order::End);
         if let Err(panic) = self.thread.join() {
             std::panic::resume_unwind(panic);
+        }
+        if let Some(reason) =
+            core::iter::from_fn(|| self.answers.try_recv().ok()).find_map(Result::err)
+        {
+            tracing::warn!(%reason, "the log has failed while it was closed");
         }
     }
 }

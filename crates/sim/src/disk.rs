@@ -72,6 +72,8 @@ struct File {
     durable: Image,
     /// Versions of sectors written since the last sync, oldest first.
     unsynced: BTreeMap<usize, Vec<Sector>>,
+    /// Sectors that a failed sync has given up, and reads still show.
+    dropped: BTreeSet<usize>,
 }
 
 /// A folder of files in memory, which forgets like a real one. Deterministic.
@@ -87,6 +89,7 @@ pub struct SimDisk {
     misdirect: Option<(String, u64)>,
     stale: Option<u64>,
     recording: bool,
+    has_refused: bool,
     syncs: Vec<SyncRecord>,
 }
 
@@ -229,7 +232,7 @@ impl SimDisk {
         let durable = |file: &File| File {
             current: file.current.clone(),
             durable: file.current.clone(),
-            unsynced: BTreeMap::new(),
+            ..File::default()
         };
         let files = self.files.iter().map(|(name, file)| (name.clone(), durable(file))).collect();
         SimDisk { files, ..SimDisk::default() }
@@ -248,6 +251,12 @@ impl SimDisk {
     /// Faults that wait for a verb are forgotten.
     pub fn forget_faults(&mut self) {
         (self.fail_sync, self.misdirect, self.stale) = (None, None, None);
+        self.has_refused = false;
+    }
+
+    /// Whether a planted fault has failed a verb since the last crash. Any other error is the caller's bug.
+    pub fn has_refused(&self) -> bool {
+        self.has_refused
     }
 
     /// They can again.
@@ -329,6 +338,18 @@ impl Disk for SimDisk {
         if there { Ok(()) } else { Err(error("read", file, "past the end")) }
     }
 
+    fn uncache(&mut self, file: &str) {
+        let Some(file) = self.files.get_mut(file) else { return };
+        for sector in core::mem::take(&mut file.dropped) {
+            let (from, to) = (sector * SECTOR, file.current.len().min((sector + 1) * SECTOR));
+            if from < to && !file.unsynced.contains_key(&sector) {
+                let mut held = file.durable.bytes(from, to);
+                held.resize(to - from, 0);
+                file.current.write(from, &held);
+            }
+        }
+    }
+
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         let elsewhere = self.misdirect.take();
         let (file, offset) = match &elsewhere {
@@ -338,6 +359,7 @@ impl Disk for SimDisk {
         if let Some(capacity) = self.capacity
             && self.used() + self.grows(file, offset + bytes.len() as u64) > capacity
         {
+            self.has_refused = true;
             return Err(error("write", file, "no space left on device"));
         }
         let stale = self.stale.take();
@@ -356,8 +378,8 @@ impl Disk for SimDisk {
         let found = self.files.get_mut(file).ok_or_else(|| error("sync", file, "no such file"))?;
         match self.fail_sync {
             Some(0) => {
-                self.fail_sync = None;
-                found.unsynced.clear();
+                (self.fail_sync, self.has_refused) = (None, true);
+                found.dropped.extend(core::mem::take(&mut found.unsynced).into_keys());
                 return Err(error("sync", file, "input/output error"));
             }
             Some(after) => self.fail_sync = Some(after - 1),

@@ -4,11 +4,22 @@ use crate::config::MILLION;
 use crate::net::Fate;
 use crate::trace::{Loss, What};
 use crate::world::{Agenda, Doom, Event, Packet, Why};
-use crate::{Boot, World};
+use crate::{Boot, SimDisk, World};
 use protocol::{Action, Protocol};
 use std::hash::Hasher;
 use stdx::{Duration, Instant, NodeId};
+use storage::{Log, LogError};
 use wire::{Batch, Wire};
+
+/// Whether a verb of the log fails, which only a planted fault may cause.
+fn fails<T>(
+    log: &mut Log<SimDisk>,
+    verb: impl FnOnce(&mut Log<SimDisk>) -> Result<T, LogError>,
+) -> bool {
+    let Err(error) = verb(log) else { return false };
+    assert!(log.disk().has_refused(), "the log fails on a sound disk: {error}");
+    true
+}
 
 impl<B: Boot> World<B> {
     /// Does the next thing on the agenda.
@@ -149,7 +160,7 @@ impl<B: Boot> World<B> {
         let up = node.up.as_mut().expect("only a running node writes");
         assert!(up.syncing.is_none(), "two writes of {} under way", node.id);
         assert_eq!(batch.first(), node.appended, "the log of {} has a gap", node.id);
-        if up.log.append(batch).is_err() {
+        if fails(&mut up.log, |log| log.append(batch)) {
             self.disk_failed(index);
             return;
         }
@@ -167,13 +178,17 @@ impl<B: Boot> World<B> {
     }
 
     fn disk_done(&mut self, index: usize, life: u64) {
-        let fails = self.config.disk.fail_ppm;
+        let ppm = self.config.disk.fail_ppm;
         let node = &mut self.nodes[index];
-        let fails = fails > 0 && node.draw.chance(fails, MILLION);
+        let is_doomed = ppm > 0 && node.draw.chance(ppm, MILLION);
         let Some(up) = node.up.as_mut().filter(|_| node.life == life) else { return };
         let end = up.syncing.take().expect("a sync that nobody asked for");
-        // The log's thread prepares the next segment after each sync.
-        if fails || up.log.sync().is_err() || up.log.maintain().is_err() {
+        // The log's thread prepares the next segment when it has time.
+        let has_time = !end.0.is_multiple_of(3);
+        if is_doomed
+            || fails(&mut up.log, Log::sync)
+            || has_time && fails(&mut up.log, Log::maintain)
+        {
             self.disk_failed(index);
             return;
         }

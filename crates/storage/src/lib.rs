@@ -10,7 +10,7 @@
 //! | `checksum` | [`crc32c`]: of everything that is stored |
 //! | `disk` | [`Disk`]: the blocking verbs over named files |
 //! | `log` | [`Log`]: append, sync, release, replay; one per node, one sync for all its groups |
-//! | `log/anchor` | which segment is the newest |
+//! | `log/anchor` | where the log ends |
 //! | `log/layout` | the bytes of a batch on disk, and their checksums |
 //! | `log/roster` | [`Groups`]: whose records a damaged batch held |
 //! | `log/scan` | every batch header that verifies, file by file |

@@ -38,7 +38,8 @@ impl Cluster {
 fn read(disks: &[SimDisk], config: &Config) -> Salvage {
     let mut salvage = Salvage::new(config);
     for disk in disks {
-        let (mut log, found) = Log::open(disk.clone(), LogConfig::default()).unwrap();
+        let lenient = LogConfig { may_be_short: true, ..LogConfig::default() }; // As `atoll salvage` does.
+        let (mut log, found) = Log::open(disk.clone(), lenient).unwrap();
         salvage.read((&mut log, &found), |_| true).unwrap();
     }
     salvage
@@ -238,7 +239,10 @@ fn a_state_is_whole_by_the_end_of_one_log_of_every_majority() {
     assert_eq!(with(laggard.clone()), None, "one folder, twice");
     assert_eq!(with(flip(cluster.copy_of(0), b"x:b")), None);
     let (longer, last) = with_entry(cluster.copy_of(0), (77, 77));
-    assert_eq!(with(flip(longer, &last)), None, "torn, or rotted");
+    let mut broken = flip(longer, &last);
+    assert_eq!(with(broken.clone()), None, "rotted");
+    storage::Disk::remove(&mut broken, "anchor").unwrap();
+    assert_eq!(with(broken), None, "torn, or rotted");
     let disowned = Record::Disowned { by: NodeId(2) };
     assert_eq!(with(with_record(cluster.copy_of(0), &disowned).0), None);
     let salvage = read(&[laggard, cluster.copy_of(0)], &planted(Planted::NONE)(1));

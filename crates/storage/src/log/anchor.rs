@@ -10,6 +10,8 @@ use crate::{Disk, DiskError, crc32c};
 use stdx::Position;
 
 pub(super) const FILE: &str = "anchor";
+/// So much of its sector is used.
+const LEN: usize = 36;
 
 /// Bytes 0 to 12 name the segment and have a checksum behind them, which is all that older releases read. This one is
 /// of those and of bytes 16 to 32. It leaves the first out: whatever ends in its own CRC has the same remainder.
@@ -29,9 +31,16 @@ pub(super) struct Anchor {
 }
 
 impl Anchor {
-    pub(super) fn read(disk: &mut impl Disk) -> Option<Anchor> {
-        let mut bytes = [0; 36];
-        disk.read_at(FILE, 0, &mut bytes).ok()?;
+    /// One that is there and cannot be read is an error: it might have forbidden a cut.
+    pub(super) fn read(disk: &mut impl Disk) -> Result<Anchor, DiskError> {
+        let mut bytes = [0; LEN];
+        if disk.list()?.iter().any(|(file, len)| file == FILE && *len >= LEN as u64) {
+            disk.read_at(FILE, 0, &mut bytes)?;
+        }
+        Ok(Anchor::parse(bytes).unwrap_or_default())
+    }
+
+    fn parse(bytes: [u8; LEN]) -> Option<Anchor> {
         let long = |at: usize| bytes[at..].first_chunk().copied().map(u64::from_le_bytes);
         let (sequence, slot) = (long(0)?, u32::from_le_bytes(*bytes[8..].first_chunk()?));
         let (len, durable) =
@@ -71,8 +80,13 @@ impl<D: Disk> Log<D> {
         if self.failed {
             return Err(LogError::Stopped);
         }
-        let Some(old) = self.anchor.filter(|it| it.durable < self.durable) else { return Ok(()) };
-        let result = self.set_anchor(Anchor { durable: self.durable, ..old });
+        let result = match self.anchor {
+            None if self.dirty.is_empty() => self.move_anchor(), // Removed, or of another life.
+            Some(old) if old.durable < self.durable => {
+                self.set_anchor(Anchor { durable: self.durable, ..old })
+            }
+            _ => Ok(()),
+        };
         self.failed = result.is_err();
         result
     }
@@ -84,7 +98,7 @@ impl<D: Disk> Log<D> {
             return Ok(());
         };
         let (sequence, slot, len) = (newest.sequence, newest.slot, newest.len);
-        self.set_anchor(Anchor { sequence, slot, len, durable: self.durable })
+        self.set_anchor(Anchor { sequence, slot, len, durable: self.next })
     }
 
     fn set_anchor(&mut self, anchor: Anchor) -> Result<(), LogError> {

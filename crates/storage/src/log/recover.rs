@@ -80,7 +80,10 @@ pub(super) fn open<D: Disk>(
         items.iter_mut().for_each(|item| item.found.whole = true);
     }
     let mut walk = Walk::new(&files, &items, config.planted);
-    let anchor = Anchor::read(&mut disk).unwrap_or_default();
+    let anchor = match Anchor::read(&mut disk) {
+        Err(_) if config.may_be_short => Anchor::default(),
+        read => read?,
+    };
     let mut goes_on = true;
     for item in &items {
         walk.leads_up_to(anchor, item)?;
@@ -104,7 +107,7 @@ pub(super) fn open<D: Disk>(
         }
     }
     if !config.planted.is(Mutant::SkipSettle) {
-        walk.settle(&mut disk, &erase)?;
+        walk.settle(&mut disk)?;
     }
     walk.finish(disk, config, sequence, missed)
 }
@@ -290,7 +293,7 @@ impl<'a> Walk<'a> {
 
     /// Makes durable what is kept and what was erased: after a mere kill both may be in the page cache only,
     /// and after a failed sync even pages the kernel calls clean, so what is unsure is written once more.
-    fn settle<D: Disk>(&self, disk: &mut D, erased: &[(u32, u64)]) -> Result<(), LogError> {
+    fn settle<D: Disk>(&self, disk: &mut D) -> Result<(), LogError> {
         let mut bytes = Vec::new();
         let whole = self.kept.iter().filter(|batch| batch.first >= self.durable);
         let proofs = self.proofs.iter().copied();
@@ -299,13 +302,10 @@ impl<'a> Walk<'a> {
             disk.read_at(&slots::name(slot), offset, &mut bytes)?;
             disk.write_at(&slots::name(slot), offset, &bytes)?;
         }
-        let unsure = self.segments.iter().filter(|segment| segment.end > self.durable);
-        let mut slots: Vec<u32> = unsure.map(|segment| segment.slot).collect();
-        slots.extend(erased.iter().map(|(slot, _)| *slot));
-        slots.sort_unstable();
-        slots.dedup();
-        for slot in slots {
-            disk.sync(&slots::name(slot))?;
+        // All of them: what a start before has erased cannot be told from what never was there. For the same reason
+        // the next start must not be shown zeros that a failed sync has given up.
+        for file in self.files.iter().map(|file| slots::name(file.slot)) {
+            disk.sync(&file).inspect_err(|_| disk.uncache(&file))?;
         }
         Ok(disk.sync_folder()?)
     }
@@ -343,7 +343,7 @@ impl<'a> Walk<'a> {
             let name = slots::name(file.slot);
             if !used && self.damage.iter().all(|damage| damage.file != name) {
                 match file.is_blank {
-                    true => slots.found_unused(&mut disk, file.slot, file.len)?,
+                    true => slots.offer(&mut disk, file.slot, file.len, file.len)?,
                     false => slots.found_released(file.slot, file.len),
                 }
             }

@@ -115,20 +115,20 @@ impl Slots {
         }
     }
 
-    fn would_keep(&self, len: u64) -> bool {
-        len == self.segment_bytes && self.ready.len() < self.spares.min(self.room)
+    fn would_keep(&self, size: u64) -> bool {
+        size == self.segment_bytes && self.ready.len() < self.spares.min(self.room)
     }
 
     /// What the slots take that are ready, or getting so.
     pub(super) fn spare_bytes(&self) -> u64 {
-        self.ready.len() as u64 * self.segment_bytes + self.filling.map_or(0, |(_, done)| done)
+        self.ready.iter().chain(&self.filling).map(|(_, len)| len).sum()
     }
 
     /// From now on no more slots are ready than fit into `bytes`, or one.
     pub(super) fn limit(&mut self, disk: &mut impl Disk, bytes: u64) -> Result<(), LogError> {
         self.room = usize::try_from(bytes / self.segment_bytes).unwrap_or(usize::MAX).max(1);
         for (slot, _) in self.ready.split_off(self.room.min(self.ready.len())) {
-            self.found_unused(disk, slot, self.segment_bytes)?;
+            self.discard(disk, slot)?;
         }
         Ok(())
     }
@@ -149,20 +149,25 @@ impl Slots {
         self.folder_dirty = true;
     }
 
-    /// A slot found that holds nothing needed: a spare, one that was still being filled, or too many.
-    pub(super) fn found_unused<D: Disk>(
+    /// A slot for `size` bytes, in a file of `len`, holds nothing that is needed: it becomes a spare, or goes.
+    pub(super) fn offer(
         &mut self,
-        disk: &mut D,
+        disk: &mut impl Disk,
         slot: u32,
+        size: u64,
         len: u64,
     ) -> Result<(), LogError> {
-        if self.would_keep(len) {
-            self.ready.push((slot, len));
-        } else {
-            disk.remove(&name(slot))?;
-            self.folder_dirty = true;
+        assert!(self.ready.iter().all(|it| it.0 != slot), "a slot is ready or in use, never both");
+        if !self.would_keep(size) {
+            return self.discard(disk, slot);
         }
+        self.ready.push((slot, len));
         Ok(())
+    }
+
+    fn discard(&mut self, disk: &mut impl Disk, slot: u32) -> Result<(), LogError> {
+        self.folder_dirty = true;
+        Ok(disk.remove(&name(slot))?)
     }
 
     /// A slot for a segment of at least `size` bytes. If none is ready, its file grows with what is appended: no
@@ -232,19 +237,9 @@ impl Slots {
     ) -> Result<(), LogError> {
         self.spares = (self.ahead + 4 * in_use).max(SPARES);
         for (slot, len) in core::mem::take(&mut self.released) {
-            self.found_unused(disk, slot, len)?;
+            self.offer(disk, slot, len, len)?;
         }
-        released.try_for_each(|segment| {
-            assert!(
-                self.ready.iter().all(|it| it.0 != segment.slot),
-                "a slot is ready or in use, never both"
-            );
-            if self.would_keep(segment.size) {
-                self.ready.push((segment.slot, segment.len.max(segment.used)));
-                return Ok(());
-            }
-            self.found_unused(disk, segment.slot, segment.size)
-        })
+        released.try_for_each(|it| self.offer(disk, it.slot, it.size, it.len.max(it.used)))
     }
 
     /// Makes the names of new files durable, if there are any.

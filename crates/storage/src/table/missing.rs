@@ -18,6 +18,8 @@ pub struct MissingTable<T> {
     whole: u64,
     resident: BTreeSet<u64>,
     order: VecDeque<u64>,
+    /// It was just cleared: as on disk, there is nothing to load then.
+    is_pristine: bool,
 }
 
 impl<T: Table> MissingTable<T> {
@@ -31,6 +33,7 @@ impl<T: Table> MissingTable<T> {
             whole,
             resident: BTreeSet::new(),
             order: VecDeque::new(),
+            is_pristine: false,
         }
     }
 
@@ -54,9 +57,19 @@ impl<T: Table> MissingTable<T> {
         self.part > 0
     }
 
+    /// Whether all `keys` are there, or which load to wait for. A table that was cleared misses again from now on.
+    pub fn want(&mut self, keys: &[Vec<u8>]) -> Result<(), Ticket> {
+        self.is_pristine = false;
+        keys.iter()
+            .map(|key| hash_of(key))
+            .find(|hash| self.is_cold(*hash))
+            .map_or(Ok(()), |hash| Err(Ticket(hash)))
+    }
+
     #[cold]
     fn is_cold(&self, hash: u64) -> bool {
         self.part > 0
+            && !self.is_pristine
             && !self.resident.contains(&hash)
             && Prng::new(hash ^ self.salt).chance(self.part, self.whole)
     }
@@ -116,6 +129,7 @@ impl<T: Table> Table for MissingTable<T> {
 
     fn clear(&mut self) {
         self.inner.clear();
+        self.is_pristine = true;
     }
 
     fn scan(&self, from: u64, each: &mut dyn FnMut(&[u8], &T::Entry)) -> u64 {

@@ -2,9 +2,12 @@
 //! made up, what is found is a prefix.
 
 use crate::support::{Record, Shared, batch, config, open, records_of};
-use sim::disk::{Crash, SimDisk};
+use sim::disk::{Crash, Fault, SimDisk};
 use stdx::{Mutant, Planted, Position, Prng};
-use storage::{Log, LogConfig};
+use storage::{Log, LogConfig, LogError};
+
+/// The last of them opens without a fault.
+const LIVES: u64 = 8;
 
 #[derive(Debug, Default)]
 struct Seen {
@@ -43,7 +46,13 @@ impl Model {
 }
 
 /// Appends, syncs, releases until the disk stops.
-fn live(prng: &mut Prng, log: &mut Log<Shared>, model: &mut Model, segment: u64, seen: &mut Seen) {
+fn live(
+    prng: &mut Prng,
+    log: &mut Log<Shared>,
+    model: &mut Model,
+    segment: u64,
+    seen: &mut Seen,
+) -> Result<(), LogError> {
     for _ in 0..prng.below(60) {
         match prng.below(10) {
             0..=4 => {
@@ -56,22 +65,17 @@ fn live(prng: &mut Prng, log: &mut Log<Shared>, model: &mut Model, segment: u64,
                 // Even a write that failed may be found after the crash.
                 model.records.truncate(batch.first().0 as usize);
                 model.records.extend(records_of(&batch));
-                if log.append(&batch).is_err() {
-                    return;
-                }
+                log.append(&batch)?;
             }
             5..=7 => {
                 let before = log.segments();
-                match log.sync() {
-                    Ok(durable) => model.durable = durable,
-                    Err(_) => return,
-                }
+                model.durable = log.sync()?;
                 seen.recycled += u64::from(log.segments() < before);
             }
             8 => {
-                if log.maintain().and_then(|()| log.note_end()).is_err() {
-                    return;
-                }
+                log.maintain()?;
+                assert!(!log.call_roll(), "{:?}", log.scrub(1));
+                log.note_end()?;
             }
             _ => {
                 let room = model.durable.0 - model.released.0;
@@ -79,6 +83,18 @@ fn live(prng: &mut Prng, log: &mut Log<Shared>, model: &mut Model, segment: u64,
                 log.release(model.released);
             }
         }
+    }
+    Ok(())
+}
+
+/// With a chance of one in `odds` the process ends within so many verbs, or one of its syncs fails.
+fn doom(shared: &Shared, prng: &mut Prng, odds: u64, within: u64) {
+    shared.disk.borrow_mut().forget_faults();
+    *shared.budget.borrow_mut() = u64::MAX;
+    match prng.below(2 * odds) {
+        0 => *shared.budget.borrow_mut() = prng.below(within),
+        1 => shared.disk.borrow_mut().inject(Fault::FailSync(prng.below(within / 2))),
+        _ => {}
     }
 }
 
@@ -90,9 +106,8 @@ fn run(seed: u64, planted: Planted, seen: &mut Seen) -> Result<(), String> {
     let config = LogConfig { planted, piece_bytes, ..config(segment) };
     let shared = Shared::new(SimDisk::new());
     let mut model = Model::default();
-    for life in 0..6 {
-        let fails_soon = prng.chance(1, 3);
-        *shared.budget.borrow_mut() = if fails_soon { prng.below(8) } else { u64::MAX };
+    for life in 0..LIVES {
+        doom(&shared, &mut prng, if life + 1 < LIVES { 3 } else { u64::MAX / 2 }, 12);
         let opened = open(shared.clone(), config);
         match opened {
             Ok((mut log, recovery, found)) => {
@@ -109,16 +124,18 @@ fn run(seed: u64, planted: Planted, seen: &mut Seen) -> Result<(), String> {
                 model.records.truncate(recovery.next.0 as usize);
                 // What was opened is promised: whatever comes, it stays.
                 model.durable = recovery.next;
-                *shared.budget.borrow_mut() =
-                    if prng.chance(1, 2) { prng.below(60) } else { u64::MAX };
-                live(&mut prng, &mut log, &mut model, segment, seen);
+                doom(&shared, &mut prng, 2, 60);
+                let ended = live(&mut prng, &mut log, &mut model, segment, seen).err();
+                if let Some(why) = ended.filter(|it| !shared.explains(it)) {
+                    return Err(format!("life {life}: fails on a sound disk: {why}"));
+                }
             }
-            Err(storage::LogError::Disk(_)) => seen.crashes_in_open += 1,
+            Err(why) if shared.explains(&why) => seen.crashes_in_open += 1,
             Err(why) => return Err(format!("life {life}: refused after mere crashes: {why}")),
         }
         let crash = match prng.below(8) {
-            0 => Crash::Process,
-            1 => Crash::LoseAll,
+            0..=2 => Crash::Process,
+            3 => Crash::LoseAll,
             _ => Crash::Power { torn_per_mille: 50 },
         };
         shared.disk.borrow_mut().crash_as(&mut prng, crash);
@@ -194,7 +211,7 @@ fn what_a_failed_sync_left_in_the_cache_is_made_durable_at_the_next_start() {
     let (mut log, _, _) = open(SimDisk::new(), config(4096)).unwrap();
     let batch = batch(&mut prng, Position(0), 3, 300);
     log.append(&batch).unwrap();
-    log.disk_mut().inject(sim::disk::Fault::FailSync(0));
+    log.disk_mut().inject(Fault::FailSync(0));
     assert!(log.sync().is_err());
     let (log, recovery, _) = open(log.into_disk(), config(4096)).unwrap();
     assert_eq!(recovery.next, batch.end());
@@ -202,4 +219,26 @@ fn what_a_failed_sync_left_in_the_cache_is_made_durable_at_the_next_start() {
     disk.crash_as(&mut prng, Crash::LoseAll);
     let (_, recovery, found) = open(disk, config(4096)).unwrap();
     assert_eq!((recovery.next, found), (batch.end(), records_of(&batch)));
+}
+
+/// A start that erases a torn tail is killed, or a sync of it fails. The next one finds nothing to erase, unless it is
+/// shown what the disk holds: the tail would come back with the next power cut.
+#[test]
+fn what_a_start_has_read_is_durable_though_the_one_before_was_cut_short() {
+    for seed in 0..500 {
+        let (prng, shared) = (&mut Prng::new(seed), Shared::new(SimDisk::new()));
+        let (mut log, _, _) = open(shared.clone(), config(2048)).unwrap();
+        for _ in 0..6 {
+            log.append(&batch(prng, log.next(), 2, 400)).unwrap();
+        }
+        shared.disk.borrow_mut().crash(prng);
+        doom(&shared, prng, 1, 8);
+        assert!(open(shared.clone(), config(2048)).err().is_none_or(|it| shared.explains(&it)));
+        let mut disk = shared.disk.take();
+        disk.crash_as(prng, Crash::Process);
+        let mut disk = open(disk, config(2048)).unwrap().0.into_disk();
+        for (file, len) in storage::Disk::list(&mut disk).unwrap() {
+            assert!(disk.is_durable(&file, 0..len), "seed {seed}: {file}");
+        }
+    }
 }

@@ -17,6 +17,7 @@ struct Sample {
     firsts: Vec<Position>,
     /// Where the last batch begins.
     last: Position,
+    released: Position,
 }
 
 impl Sample {
@@ -49,7 +50,7 @@ fn sample_until(seed: u64, until: u64, fault: Option<&(u64, Fault)>) -> Option<S
     let mut prng = Prng::new(seed);
     let (mut log, _, _) = open(SimDisk::new(), config(SEGMENT)).unwrap();
     let (mut all, mut firsts) = (Vec::new(), Vec::new());
-    let mut last = Position(0);
+    let (mut last, mut released) = (Position(0), Position(0));
     for i in 0..until {
         let batch = match i {
             9 => oversized(log.next()),
@@ -63,11 +64,12 @@ fn sample_until(seed: u64, until: u64, fault: Option<&(u64, Fault)>) -> Option<S
         all.extend(records_of(&batch));
         log.append(&batch).and_then(|()| log.sync()).ok()?;
         if i == 5 {
-            log.release(Position(last.0 - 2));
+            released = Position(last.0 - 2);
+            log.release(released);
         }
         log.maintain().unwrap();
     }
-    Some(Sample { disk: log.into_disk(), all, firsts, last })
+    Some(Sample { disk: log.into_disk(), all, firsts, last, released })
 }
 
 /// If the header of its only batch is hit, the newest segment is missed: what is left is judged all the same.
@@ -105,6 +107,7 @@ fn judge(
     }
     assert!(found.windows(2).all(|pair| pair[0].0 < pair[1].0), "out of order");
     assert!(recovery.missed.is_none() || recovery.next <= sample.last, "a false alarm");
+    assert!(recovery.start <= sample.released, "a loss passes for a release: {recovery:?}");
     let live = &sample.all[recovery.start.0 as usize..];
     let missing: Vec<&Record> = live.iter().filter(|record| !found.contains(record)).collect();
     if recovery.damage.is_empty() {
@@ -261,6 +264,8 @@ fn the_newest_segment_is_missed_from_its_first_sync_on() {
 fn a_segment_that_a_start_has_cut_off_is_not_missed_by_the_next() {
     let mut disk = batches(5, false);
     disk.inject(Fault::BitFlip { file: "wal-000002".into(), bit: 110 * 8 });
+    lacks_its_end(disk.clone(), "wal-000002");
+    disk.write_at("anchor", 16, &[0; 20]).unwrap(); // That of an older release lets it be cut.
     for _ in 0..2 {
         let (log, recovery, _) = open(disk, config(SEGMENT)).unwrap();
         assert_eq!(recovery.next, Position(4));
@@ -407,4 +412,15 @@ fn the_anchor_of_an_older_release_still_names_its_segment() {
     assert_eq!(open(disk.clone(), config(SEGMENT)).unwrap().1.next, Position(7));
     disk.remove("wal-000002").unwrap();
     lacks_its_end(disk, "wal-000002");
+}
+
+#[test]
+fn an_anchor_that_was_removed_is_written_again_though_nothing_else_is() {
+    let (mut log, _, _) = open(batches(5, false), config(SEGMENT)).unwrap();
+    log.note_end().unwrap();
+    log.disk_mut().remove("anchor").unwrap();
+    assert!(!log.call_roll());
+    log.note_end().unwrap();
+    log.disk_mut().remove("wal-000002").unwrap();
+    lacks_its_end(log.into_disk(), "wal-000002");
 }

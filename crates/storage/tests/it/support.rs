@@ -19,6 +19,11 @@ impl Shared {
         Shared { disk: Rc::new(RefCell::new(disk)), budget: Rc::new(RefCell::new(u64::MAX)) }
     }
 
+    /// Whether the test has caused this.
+    pub(crate) fn explains(&self, error: &LogError) -> bool {
+        matches!(error, LogError::Disk(it) if it.reason == "crashed" || self.disk.borrow().has_refused())
+    }
+
     fn spend(&self, verb: &'static str, file: &str) -> Result<(), DiskError> {
         let mut left = self.budget.borrow_mut();
         *left = left.checked_sub(1).ok_or_else(|| DiskError {
@@ -36,6 +41,9 @@ impl Disk for Shared {
     }
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {
         self.disk.borrow_mut().read_at(file, offset, into)
+    }
+    fn uncache(&mut self, file: &str) {
+        self.disk.borrow_mut().uncache(file);
     }
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         self.spend("write", file)?;
