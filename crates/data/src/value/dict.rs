@@ -45,10 +45,7 @@ impl<const W: usize> Dict<W> {
     pub(crate) fn find(&self, key: &[u8]) -> Option<(usize, Element<'_, W>)> {
         match self {
             Dict::Small(run) => run.find(key),
-            Dict::Large(tree) => {
-                let (at, element) = tree.search(hash_of(key), key);
-                element.map(|element| (at, element))
-            }
+            Dict::Large(tree) => tree.find(key),
         }
     }
 

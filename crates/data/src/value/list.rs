@@ -1,7 +1,8 @@
 //! Elements in the order in which they were put.
 //!
 //! A list's digest is the polynomial fingerprint of its elements' digests modulo the prime 2^61 - 1 (Karp and Rabin
-//! 1987): a change at either end, or in place, costs the same however long the list is.
+//! 1987): a change at either end, or in place, costs the same however long the list is; any other, by its distance
+//! from the nearer end.
 
 use super::tree::{Order, Tree, digest};
 
@@ -99,14 +100,12 @@ impl List {
     /// Puts an element before element `at`; at an end that costs the same however long the list is.
     pub fn insert(&mut self, at: usize, element: &[u8]) {
         let len = self.len();
+        self.print = match at {
+            _ if at == len => plus(self.print, part(self.end, element)),
+            0 => plus(times(self.print, BASE), part(1, element)),
+            _ => return self.splice(at, at, |tree| tree.insert(at, &[element])),
+        };
         self.tree.insert(at, &[element]);
-        if at == len {
-            self.print = plus(self.print, part(self.end, element));
-        } else if at == 0 {
-            self.print = plus(times(self.print, BASE), part(1, element));
-        } else {
-            return self.print_anew();
-        }
         self.end = times(self.end, BASE);
     }
 
@@ -144,17 +143,43 @@ impl List {
 
     /// Removes the elements at these indexes, which ascend.
     pub fn remove_all(&mut self, indexes: &[usize]) {
-        indexes.iter().rev().for_each(|at| self.tree.remove(*at, at + 1, |_| ()));
-        self.print_anew();
+        let (Some(first), Some(last)) = (indexes.first(), indexes.last()) else { return };
+        self.splice(*first, last + 1, |tree| {
+            indexes.iter().rev().for_each(|at| tree.remove(*at, at + 1, |_| ()));
+        });
+    }
+
+    /// Makes a `change` that leaves alone the elements before `from`, and those from `to` on. Of these two runs the
+    /// longer is not read: what it adds to the fingerprint stays, or is shifted.
+    fn splice(&mut self, from: usize, to: usize, change: impl FnOnce(&mut Tree<1>)) {
+        let (len, behind) = (self.len(), self.len() - to);
+        // To take the others out first pays only if they are few.
+        let (head, tail) = match () {
+            () if from > len / 2 => (from, 0),
+            () if behind > len / 2 => (0, behind),
+            () => {
+                change(&mut self.tree);
+                return self.print_anew();
+            }
+        };
+        let kept = plus(self.print, PRIME - self.print_of(head..len - tail));
+        change(&mut self.tree);
+        self.end = power(BASE, self.len() as u64);
+        let shift = if tail == 0 { 1 } else { times(self.end, power(INVERSE, len as u64)) };
+        self.print = plus(times(kept, shift), self.print_of(head..self.len() - tail));
+    }
+
+    /// What these elements add to the fingerprint.
+    fn print_of(&self, range: core::ops::Range<usize>) -> u64 {
+        let factors = core::iter::successors(Some(power(BASE, range.start as u64)), |it| {
+            Some(times(*it, BASE))
+        });
+        let elements = self.iter(range.start).take(range.len());
+        factors.zip(elements).fold(0, |sum, (factor, element)| plus(sum, part(factor, element)))
     }
 
     fn print_anew(&mut self) {
-        self.end = 1;
-        self.print = self.tree.iter(0).fold(0, |sum, [element]| {
-            let part = part(self.end, element);
-            self.end = times(self.end, BASE);
-            plus(sum, part)
-        });
+        (self.print, self.end) = (self.print_of(0..self.len()), power(BASE, self.len() as u64));
     }
 
     /// Asserts that it is what it says.

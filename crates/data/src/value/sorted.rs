@@ -61,7 +61,10 @@ impl SortedSet {
 
     /// The score of a member.
     pub fn score(&self, member: &[u8]) -> Option<f64> {
-        self.find(member).1
+        match &self.by_member {
+            Some(tree) => tree.find(member).map(|(_, [_, score])| number(score)),
+            None => self.find(member).1,
+        }
     }
 
     /// The same, and where a member stands among many by their names.

@@ -9,6 +9,7 @@
 //! of SCAN are positions in.
 
 mod scrap;
+mod search;
 
 pub(crate) use scrap::Scrap;
 
@@ -392,33 +393,6 @@ impl<const W: usize> Tree<W> {
     pub(crate) fn get(&self, at: usize) -> Element<'_, W> {
         let (run, before) = self.root.leaf(at);
         run.get(at - before)
-    }
-
-    /// How many elements stand before this place in the order, and the element there if its key is `key`.
-    pub(crate) fn search(&self, place: u64, key: &[u8]) -> (usize, Option<Element<'_, W>>) {
-        let (mut child, mut before) = (&self.root, 0);
-        let after = |child: &Child<W>| {
-            child.place > place || (child.place == place && child.first()[0] > key)
-        };
-        while let Node::Inner(children) = &*child.node {
-            let i = children.partition_point(|child| !after(child)).saturating_sub(1);
-            before += children[..i].iter().map(|child| child.len).sum::<usize>();
-            child = &children[i];
-        }
-        let Node::Leaf(run) = &*child.node else { unreachable!("below every node is a leaf") };
-        if self.order == Order::Hash
-            && !key.is_empty() // Else a place is asked for, of whatever stands there.
-            && let Some((i, found)) = run.find(key)
-        {
-            return (before + i, Some(found)); // Most keys that are looked for are there.
-        }
-        for (i, element) in run.iter().enumerate() {
-            if (self.order.place(&element), element[0]) >= (place, key) {
-                let same = self.order.place(&element) == place && element[0] == key;
-                return (before + i, same.then_some(element));
-            }
-        }
-        (before + run.len(), None)
     }
 
     /// The elements from `at` on.
