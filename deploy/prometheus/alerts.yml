@@ -67,6 +67,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "the clock of {{ $labels.instance }} is wrong" }
+      - alert: AtollTimeStandsStill
+        expr: atoll_keyspace_time_ahead_seconds > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "nothing expires in a keyspace at {{ $labels.instance }}" }
       - alert: AtollUpgradeUnfinished
         expr: atoll_feature_level < atoll_feature_level_spoken
         for: 1d

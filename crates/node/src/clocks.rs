@@ -11,9 +11,10 @@
 //! - coordinates no write where the latest wins (`quorum`): its stamps would beat all others, or none;
 //! - says so in its log, in INFO and in `/metrics`; and NODE LIST says so of it, at every node that sees it.
 //!
-//! That takes seconds, and one step is enough to expire every key, and to stamp a log with a time from which it never
-//! goes back. So a clock that [leaps](LEAP) ahead is not followed until a majority shows the same: meanwhile the node
-//! counts on from where it was ([`Clocks::steady`]).
+//! That takes seconds, and one entry is enough: ahead, it expires every key and stamps a log with a time from which it
+//! never goes back; behind, it sets an expiry that has passed for the next leader. So a clock that [leaps](LEAP)
+//! ahead or [steps](step) back is not followed until a majority shows the same: meanwhile the node counts on from where
+//! it was ([`Clocks::steady`]). A step ahead is followed: that is how a machine goes on that was paused.
 //!
 //! One that has just started has nothing to count on from. Nodes tell each other the time when they meet, which is
 //! before they elect; and a leader whom those contradict stamps its log by theirs ([`Clocks::for_log`]).
@@ -49,7 +50,7 @@ struct Peer {
     came: Instant,
     /// By how many microseconds it is ahead of the clock here, at least; below zero: behind it.
     ahead: i64,
-    /// It was within a leap of the clock here.
+    /// It was within a leap of the clock here, and no nearer to what is believed in its place.
     is_near: bool,
 }
 
@@ -64,7 +65,7 @@ pub(crate) struct Clocks {
     /// The last time that was believed, and when.
     believed: Option<(WallClock, Instant)>,
     /// By how many microseconds the clock here is ahead of what is believed.
-    withheld: u64,
+    withheld: i64,
     /// A majority has shown about the time that is believed. Until then the clock may have leapt before the start.
     pub(crate) is_confirmed: bool,
     /// Until then: what the clock of each peer showed last, and when that came.
@@ -85,21 +86,31 @@ fn allowed(now: Now) -> i64 {
     micros(now.wall_error).saturating_mul(2)
 }
 
+/// So far a clock may jump and be right before and after; or seem to, if its thread waits between the two readings.
+fn step(now: Now) -> u64 {
+    allowed(now).max(micros(Duration::from_millis(500))).unsigned_abs()
+}
+
 impl Clocks {
     /// The time by which the node goes, when its machine says `now`.
     pub(crate) fn steady(&mut self, now: Now) -> Now {
         let count_on = |from| count_on(now, from);
-        let expected = self.believed.map_or(now.wall.0, count_on);
         let leap = micros(LEAP).unsigned_abs();
+        let most = if self.is_confirmed { step(now).min(leap) } else { leap };
         let before = self.read.replace((now.wall, now.mono)).map_or(now.wall.0, count_on);
-        if now.wall.0.abs_diff(before) > leap {
-            self.peers.clear(); // They were measured against another time.
+        if now.wall.0.abs_diff(before) > most {
+            // Peers were measured against another time. After a short jump, who was found wrong stays so for now.
+            self.peers.retain(|_, _| now.wall.0.abs_diff(before) <= leap);
+            self.peers.values_mut().for_each(|peer| peer.is_near = false);
+            self.believed.take_if(|_| !self.is_confirmed && now.wall.0 < before);
         }
-        self.withheld = now.wall.0.saturating_sub(expected);
-        if self.withheld <= leap {
-            (self.believed, self.withheld) = (Some((now.wall, now.mono)), 0);
+        let expected = self.believed.map_or(now.wall.0, count_on);
+        self.withheld = now.wall.0.wrapping_sub(expected).cast_signed();
+        if self.withheld.unsigned_abs() > if self.withheld < 0 { most } else { leap } {
+            return Now { wall: WallClock(expected), ..now };
         }
-        Now { wall: WallClock(now.wall.0 - self.withheld), ..now }
+        (self.believed, self.withheld) = (Some((now.wall, now.mono)), 0);
+        now
     }
 
     /// A peer tells the time.
@@ -111,7 +122,8 @@ impl Clocks {
 
     /// The time for a log that has `reached` one. While the clock here is unconfirmed, and more than a leap ahead of
     /// the median of all that are known, that median. Of two the earlier: if that is the wrong one, only what is
-    /// written meanwhile expires too soon. A clock that is far behind the log is wrong, and has no say.
+    /// written meanwhile expires too soon. A clock that is far behind the log is wrong: a peer's has no say, and
+    /// the one here gives way to the median as well.
     pub(crate) fn for_log(&self, now: Now, reached: WallClock) -> WallClock {
         if self.is_confirmed {
             return now.wall;
@@ -123,12 +135,13 @@ impl Clocks {
             told.filter(|it| !is_behind(*it, reached)).chain([now.wall.0]).collect();
         all.sort_unstable();
         let median = all[(all.len() - 1) / 2];
-        if is_behind(median, now.wall) { WallClock(median) } else { now.wall }
+        let is_wrong = is_behind(median, now.wall) || is_behind(now.wall.0, reached);
+        if is_wrong { WallClock(median) } else { now.wall }
     }
 
     /// What the machine's clock shows at a [steady](Clocks::steady) time.
     fn shown(&self, now: Now) -> WallClock {
-        WallClock(now.wall.0 + self.withheld)
+        WallClock(now.wall.0.wrapping_add_signed(self.withheld))
     }
 
     /// By how many microseconds the clock here is wrong, or has leapt unconfirmed.
@@ -142,7 +155,7 @@ impl Clocks {
     }
 
     fn leapt(&self) -> Option<i64> {
-        i64::try_from(self.withheld).ok().filter(|it| *it > 0)
+        Some(self.withheld).filter(|it| it.saturating_abs() > micros(LEAP))
     }
 
     /// Believes the clock here if a majority shows the same; and the majority, which finds it `off`, if it never has.
@@ -170,7 +183,8 @@ impl Clocks {
             let most = least.saturating_add(micros(round));
             if least > 0 { least } else { most.min(0) }
         });
-        let is_near = least.saturating_abs() <= micros(LEAP);
+        let from_believed = least.saturating_add(self.withheld).saturating_abs();
+        let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed);
         self.peers.insert(from, Peer { sent: reading.sent, came: now.mono, ahead, is_near });
     }
 
@@ -205,6 +219,16 @@ impl Node {
         }
         self.clocks.is_confirmed |= self.cluster.nodes.len() == 1;
         self.clocks.steady(now)
+    }
+
+    /// For how long the time of a keyspace here stands still, at most: a clock that was ahead has stamped its log.
+    pub(crate) fn time_ahead(&self, now: Now) -> Duration {
+        let times = self
+            .groups()
+            .filter(|(_, it)| it.machine.keys().is_some())
+            .map(|(_, it)| it.machine.time().0);
+        let wall = self.clocks.believed.map_or(now.wall.0, |it| count_on(now, it));
+        Duration::from_micros(times.max().unwrap_or(0).saturating_sub(wall))
     }
 
     /// One that was only invited may never tell the time.

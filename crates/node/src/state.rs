@@ -195,6 +195,7 @@ impl Node {
             is_public: self.lets_anybody_in() && !self.catalog().has_users(),
             clock_ahead_ms: self.clocks.off.map_or(0, |micros| micros / 1000),
             clock_faster_ppm: self.rates.off.unwrap_or(0),
+            time_ahead: self.time_ahead(now),
             headroom: self.headroom(),
             vitals: self.vitals(now),
         }

@@ -112,6 +112,10 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let help =
         "By how much this node's clock runs faster than most others, if leases forbid it; else 0";
     registry.register("atoll_clock_faster_ppm", help, faster);
+    let ahead = ConstGauge::new(status.time_ahead.as_secs_f64());
+    let help =
+        "For how long nothing expires in a keyspace here, since a wrong clock has stamped it";
+    registry.register("atoll_keyspace_time_ahead_seconds", help, ahead);
 
     if let Some((shortage, bytes)) = status.headroom {
         let help = "What the disk has no room for: 0 nothing, 1 commands that add, 2 any write";

@@ -35,6 +35,8 @@ pub struct Status {
     /// By how many parts of a million this node's monotonic clock runs faster than those of most others at least, if
     /// that is more than leases here allow; else 0.
     pub clock_faster_ppm: i64,
+    /// By how much the time of a keyspace here is ahead, at most: for so long nothing expires in it.
+    pub time_ahead: Duration,
     /// What the disk has no room for, and by how many bytes more is free than must be; none if nobody looks.
     pub headroom: Option<(crate::Shortage, i64)>,
     /// Memory, and who answers.

@@ -68,6 +68,13 @@ impl Cluster {
         cluster
     }
 
+    fn jump_all(&mut self, by: i64) {
+        for node in Vec::from_iter(self.world.ids()) {
+            self.world.apply(&Fault::ClockJump(node, by));
+        }
+        self.pass(Duration::from_secs(10));
+    }
+
     fn shows_everywhere(&mut self, value: &str) {
         for node in Vec::from_iter(self.world.ids()) {
             assert_eq!(
@@ -145,12 +152,43 @@ fn a_clock_that_creeps_ahead_frees_no_value_over_quorums() {
 }
 
 #[test]
-fn a_leap_of_all_clocks_is_followed() {
-    let mut cluster = Cluster::with_expiries();
-    for node in Vec::from_iter(cluster.world.ids()) {
-        cluster.world.apply(&Fault::ClockJump(node, DAY));
+fn a_lock_lasts_its_time_whichever_way_the_leaders_clock_jumps() {
+    for by in [-DAY, -50_000_000, DAY] {
+        let mut cluster = Cluster::with_expiries();
+        cluster.pass(Duration::from_secs(60)); // The log's time is no floor any more.
+        let leader = cluster.leader();
+        cluster.world.apply(&Fault::ClockJump(leader, by));
+        assert_eq!(cluster.ask(leader, "SET lock a NX EX 30"), "+OK");
+        for said in ["$-1", "+OK"] {
+            cluster.pass(Duration::from_secs(20));
+            assert_eq!(cluster.ask(leader, "SET lock b NX EX 30"), said, "{by}");
+        }
     }
-    cluster.pass(Duration::from_secs(10));
+}
+
+#[test]
+fn short_jumps_of_all_clocks_are_followed() {
+    for by in [-20_000_000, 20_000_000] {
+        let mut cluster = Cluster::with_expiries();
+        cluster.jump_all(by);
+        let said = cluster.ask(NodeId(1), "TIME");
+        let seconds: u64 = said.split(' ').nth(2).unwrap().parse().unwrap();
+        assert!(
+            seconds.abs_diff(cluster.world.clock(NodeId(1)).wall.millis() / 1000) < 5,
+            "{by}: {said}"
+        );
+    }
+}
+
+#[test]
+fn a_leap_of_all_clocks_is_followed_and_told_of_once_it_is_taken_back() {
+    let mut cluster = Cluster::with_expiries();
+    cluster.jump_all(DAY);
     cluster.shows_everywhere("$-1");
     assert_eq!(cluster.ask(NodeId(1), "SET last:k w"), "+OK");
+    cluster.jump_all(-DAY);
+    let leader = cluster.leader();
+    assert!(cluster.ask(leader, "KEYSPACE SHOW default").contains("it stands still"));
+    let status = cluster.world.core(leader).unwrap().status(cluster.world.clock(leader));
+    assert_eq!(status.time_ahead.as_secs() / 3600, 23);
 }
