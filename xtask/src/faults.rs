@@ -115,6 +115,9 @@ fn one(binary: &Path, pages: &Path, fault: &str, seconds: u64) -> Result<(String
     if cell("faults")? == "0" {
         return Err(format!("{fault}: {seconds} s are too short for it to happen"));
     }
+    if cell("error answers")? != "0" {
+        return Err(format!("{fault}: valid commands were refused for no known reason:\n{said}"));
+    }
     let ended = said
         .lines()
         .find_map(|line| line.split_once("reason=").filter(|_| line.contains("SIGABRT")));

@@ -2,7 +2,7 @@
 //! of the group ends their wait. One that was only cut off hears so, and its clients wait anew: they lose their place
 //! among those who wait, and with `XREAD` for `$` what came meanwhile. The sooner, the fewer elements go to the dead.
 
-use crate::group::Asker;
+use crate::group::{Asker, Group};
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
@@ -15,6 +15,7 @@ const SILENT: u32 = 3;
 impl Node {
     /// Looks at the groups led here in which clients wait.
     pub(crate) fn dismiss_absent(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.awaited.retain(|id| self.groups.get(id).is_some_and(|group| group.has_waiters()));
         let mut gone: Vec<(GroupId, NodeId, u64)> = Vec::new();
         for id in &self.awaited {
             let Some(group) = self.groups.get(id).filter(|group| group.raft.is_leading()) else {
@@ -79,13 +80,16 @@ impl Node {
         self.propose_chore(now, id, operation, out); // Who leads next looks as well.
     }
 
-    /// Notes whether anybody waits in a group.
+    /// Notes if anybody waits in a group. That nobody does any more is seen at the next look, whatever became of it.
     pub(crate) fn note_awaited(&mut self, id: GroupId) {
-        let keys = self.groups[&id].machine.keys();
-        if keys.is_some_and(|keys| keys.waiters.gateways().next().is_some()) {
+        if self.groups[&id].has_waiters() {
             self.awaited.insert(id);
-        } else if !self.awaited.is_empty() {
-            self.awaited.remove(&id);
         }
+    }
+}
+
+impl Group {
+    pub(crate) fn has_waiters(&self) -> bool {
+        self.machine.keys().is_some_and(|keys| keys.waiters.gateways().next().is_some())
     }
 }

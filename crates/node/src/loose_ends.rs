@@ -42,6 +42,7 @@ impl Group {
             ("a read", !self.reads.is_empty()),
             ("a forwarded write", !self.forwarded.is_empty()),
             ("a tick", self.tick.is_some()),
+            ("one who waits", self.has_waiters()),
             ("a view", self.view.is_some()),
             ("a part of a snapshot", self.staging.is_some()),
             ("a spool", self.spool.is_some() && !node.spools_for_the_dead(self)),

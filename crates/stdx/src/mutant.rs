@@ -497,6 +497,8 @@ pub enum Mutant {
     OutrunLearner,
     /// node: a write does not wait until its group will ignore one that was given up before.
     OvertakeUnknown,
+    /// node: a group is not told that a client who waited is gone.
+    LeaveInSilence,
     /// leaderless, abd: a replica says what it holds of a key before that is durable.
     AnswerBeforeSync,
     /// explorer: states that differ only in what is in flight count as one.

@@ -15,6 +15,8 @@ use wire::resp::Args;
 const RECONNECT: Duration = Duration::from_millis(25);
 /// It asks for so many keys in one pipeline.
 const AT_ONCE: usize = 256;
+/// In a history, deserted connections are processes from this number on.
+const DESERTED: u64 = 1_000_000;
 
 impl Client {
     /// Whether it has asked what is not answered yet.
@@ -86,7 +88,7 @@ impl Run<'_> {
     }
 
     /// Whether the client has a connection, if need be a new one to some node that is up.
-    fn connected(&mut self, client: usize) -> bool {
+    pub(crate) fn connected(&mut self, client: usize) -> bool {
         let it = &mut self.clients[client];
         if it.link.is_some() {
             return true;
@@ -111,7 +113,7 @@ impl Run<'_> {
         true
     }
 
-    fn send(&mut self, client: usize, db: u64, commands: &[Args]) {
+    pub(crate) fn send(&mut self, client: usize, db: u64, commands: &[Args]) {
         let now = self.world.now();
         let it = &mut self.clients[client];
         let asked = meaning(commands, db, &it.watched);
@@ -171,9 +173,17 @@ impl Run<'_> {
             return self.watch_patience(client);
         }
         self.counters.add("clients that lost patience", 1);
-        if it.link.as_ref().is_some_and(|link| link.conn.0.is_multiple_of(2)) {
+        if it
+            .link
+            .as_ref()
+            .is_some_and(|link| link.conn.0.is_multiple_of(2) || link.waits_for_ever())
+        {
             self.close(client);
         } else if let Some(link) = self.hang_up(client) {
+            // Its answers still count, but what the client asks next does not come after them.
+            for number in link.pending.iter().filter_map(|it| it.number) {
+                self.seen.history.operations[number].process = DESERTED + link.conn.0;
+            }
             self.deserted.push(link);
         }
     }
@@ -214,6 +224,7 @@ impl crate::judge::Seen {
             | Meaning::Declare
             | Meaning::Move
             | Meaning::Lead
+            | Meaning::Alter
             | Meaning::Cut
             | Meaning::Scan
             | Meaning::Archive

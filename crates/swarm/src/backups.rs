@@ -5,7 +5,8 @@
 //! for good when it began. What is restored and backed up again has the keys that went in.
 
 use crate::plan::Request;
-use crate::run::Run;
+use crate::report::Verdict;
+use crate::run::{Run, TICK};
 use crate::setup::{Draw, Workload};
 use crate::workload::args;
 use check::Key;
@@ -198,6 +199,28 @@ fn restore(state: Replay) -> VecDeque<Args> {
 }
 
 impl Run<'_> {
+    /// In peace, a restore that was begun must come to its end, and be compared.
+    pub(crate) fn finish_restore(&mut self) -> Result<(), Verdict> {
+        let Some(client) = self.clients.iter().position(|it| it.number == ARCHIVIST) else {
+            return Ok(());
+        };
+        let end = self.world.now() + Duration::from_secs(120);
+        while self.archivist.brought.is_some() {
+            if self.world.now() >= end {
+                return Err(Verdict::Stuck(format!(
+                    "a restore has {} steps left",
+                    self.archivist.restore.len()
+                )));
+            }
+            if !self.clients[client].waits() && self.connected(client) {
+                let next = self.archivist.said(&said("BACKUP BEGIN copy"), &self.scan.there);
+                self.send(client, 0, &[next]);
+            }
+            self.go(self.world.now() + TICK)?;
+        }
+        Ok(())
+    }
+
     /// The archivist is answered.
     pub(crate) fn archived(&mut self, reply: &Reply) -> Result<(), String> {
         let it = &mut self.archivist;

@@ -9,7 +9,7 @@ use node::{Config, Content, Event, Group, GroupId, Invitation, Node, Packet, Rec
 use sim::disk::Crash;
 use sim::{Boot, BootFailed, Booted, SimDisk, Start};
 use std::collections::BTreeMap;
-use stdx::{Bytes, NodeId, Planted, Prng};
+use stdx::{Bytes, NodeId, Prng};
 use storage::{Ask, Engine, Log, LogConfig};
 use wire::Batch;
 
@@ -18,7 +18,7 @@ use wire::Batch;
 pub(crate) struct NodeBoot {
     /// `node` is filled in at each start.
     pub(crate) config: Config,
-    pub(crate) segment_bytes: u64,
+    pub(crate) log: LogConfig,
     /// A node's first life is that of an older version, which speaks no feature level.
     pub(crate) upgrades: bool,
     /// Whether nodes may crash while they start, and who has, once for each time.
@@ -39,16 +39,23 @@ pub(crate) struct NodeBoot {
 /// Why a place is empty.
 pub(crate) const AWAITED: &str = "nobody was invited to this place";
 
+/// With small pieces, segments are begun before they are whole.
+pub(crate) fn log_config(seed: u64, setup: &crate::Setup) -> LogConfig {
+    let prng = &mut Prng::new(seed).fork(123);
+    LogConfig {
+        segment_bytes: setup.segment_bytes,
+        piece_bytes: setup.segment_bytes / prng.pick(&[1, 1, 4, 64]),
+        ahead: *prng.pick(&[1, 1, 3]),
+        may_be_short: false,
+        planted: setup.node.planted,
+    }
+}
+
 impl NodeBoot {
     /// Whether nobody has ever started there.
     pub(crate) fn is_awaited(&self, node: NodeId) -> bool {
         let founder = self.config.members.iter().any(|member| member.node == node);
         !founder && !self.invitations.contains_key(&node)
-    }
-
-    pub(crate) fn log_config(&self) -> LogConfig {
-        let planted: Planted = self.config.planted;
-        LogConfig { segment_bytes: self.segment_bytes, planted, ..LogConfig::default() }
     }
 
     /// Every fourth start gets some way, has told nobody anything, and crashes; and so may the next.
@@ -58,7 +65,7 @@ impl NodeBoot {
         while self.crashes && prng.chance(1, 4) {
             let disk = Dying { disk: &mut start.disk, left: prng.below(CHANGES) };
             let rng = Prng::new(prng.next_u64());
-            if let Ok(opened) = Log::open(disk, self.log_config()) {
+            if let Ok(opened) = Log::open(disk, self.log) {
                 let mut lost = engines::engine(config.planted);
                 let engine = &mut |ask| lost.carry_out(ask).map_err(|error| error.to_string());
                 node::start(opened, config.clone(), start.now, rng, Some(engine), &mut |_, _| {})
@@ -89,13 +96,13 @@ impl Boot for NodeBoot {
             config = Config { node: NodeId(0), members, invitation, ..config };
         }
         self.false_starts(&mut start, &config);
-        // A start that failed has told nobody anything: it may be tried again as if it had never been.
+        // A start that fails takes its disk along; `false_starts` leave their traces.
         let before = start.disk.clone();
         let failed = |error: &dyn std::fmt::Display| BootFailed {
             reason: error.to_string(),
             disk: Some(Box::new(before.clone())),
         };
-        let opened = Log::open(start.disk, self.log_config());
+        let opened = Log::open(start.disk, self.log);
         let opened = opened.map_err(|error| failed(&error))?;
         // What survived; the start itself writes more.
         let recovered = opened.1.next;

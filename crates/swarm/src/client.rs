@@ -82,6 +82,13 @@ impl Link {
         }
     }
 
+    /// Whether it is in a `BLPOP` without a timeout, to which no answer is owed.
+    pub(crate) fn waits_for_ever(&self) -> bool {
+        self.pending
+            .iter()
+            .any(|it| matches!(it.meaning, Meaning::Operation { expires_ms: Some(0), .. }))
+    }
+
     /// What the server makes of the bytes that the client sends.
     pub(crate) fn commands(&mut self, asked: &[Asked]) -> Vec<Args> {
         let mut bytes = Vec::new();
@@ -130,6 +137,8 @@ pub(crate) enum Refusal {
     Invalid,
     /// Not done: disks are short of room.
     NoSpace,
+    /// Nothing was taken: the wait was ended.
+    Unblocked,
 }
 
 /// What an error text means (architecture.md section 4, Answers).
@@ -137,6 +146,7 @@ pub(crate) fn refusal(text: &str) -> Result<Refusal, String> {
     match text.split(' ').next().unwrap_or_default() {
         "CLUSTERDOWN" => Ok(Refusal::NoQuorum),
         "TRYAGAIN" => Ok(Refusal::Later),
+        "UNBLOCKED" => Ok(Refusal::Unblocked),
         "UNKNOWN" => Ok(Refusal::Unknown),
         "OOM" | "EXECABORT" if text.contains("disk space is short") => Ok(Refusal::NoSpace),
         "ERR" | "GONE" | "CROSSSLOT" | "EXECABORT" => Ok(Refusal::Invalid),
@@ -209,6 +219,8 @@ fn answer(part: &Part, reply: &Reply) -> Result<Answer, String> {
         (Command::Get | Command::GetSet(_) | Command::GetDel | Command::Shift, Reply::Null) => {
             Ok(Answer::Value(None))
         }
+        (Command::Shift, Reply::NullArray) => Ok(Answer::Value(None)),
+        (Command::Shift, Reply::Array(named)) if named.len() == 2 => answer(part, &named[1]),
         (_, Reply::Null) if conditional => Ok(Answer::Value(None)),
         (Command::Put(_) | Command::PutNew(_) | Command::Push(_), Reply::Int(n)) => {
             Ok(Answer::Int(*n))

@@ -100,7 +100,7 @@ pub(crate) fn command(args: &Args) -> String {
 }
 
 /// Long values are cut: a story names what happened, the bytes are in the run.
-fn short(text: String) -> String {
+pub(crate) fn short(text: String) -> String {
     const MOST: usize = 200;
     match text.char_indices().nth(MOST) {
         Some((at, _)) => format!("{}…", &text[..at]),

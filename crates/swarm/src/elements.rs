@@ -20,7 +20,7 @@ impl Source {
     }
 
     /// An element that no other push has.
-    fn element(&mut self) -> String {
+    pub(crate) fn element(&mut self) -> String {
         self.next += 1;
         format!("{}:{:04} ", self.client, self.next)
     }

@@ -19,11 +19,12 @@ pub(crate) fn hasten(requests: &mut [Request], prng: &mut Prng) {
 }
 
 impl Run<'_> {
-    /// One who has `asked` with a deadline of its own may not even wait for that.
+    /// One who has `asked` with a deadline of its own may not even wait for that; nor a worker for its element.
     pub(crate) fn leave_soon(&mut self, client: usize, asked: &[Args]) {
         let is_hasty = asked.first().is_some_and(|it| it.len() == 4 && it.is(2, "DEADLINE"));
         let prng = &mut self.clients[client].prng;
-        if is_hasty && prng.chance(1, 4) {
+        let is_worker = asked.iter().any(|it| it.is(0, "BLPOP"));
+        if is_hasty && prng.chance(1, 4) || is_worker && prng.chance(1, 16) {
             let wait = Duration::from_micros(1 << prng.range(6, 16));
             self.world.at(self.world.now() + wait, Token::Leave(client).pack());
         }

@@ -17,13 +17,22 @@ use wire::resp::Reply;
 impl Run<'_> {
     pub(crate) fn output(&mut self, node: NodeId, output: Output) -> Result<(), Verdict> {
         match output {
-            Output::Reply { conn, bytes, report, .. } => {
+            Output::Reply { conn, bytes, report, answered } => {
                 if report {
                     let _ = self.world.request(node, Request::Written { conn }); // Unless it is down.
                 }
+                self.tell_bystander(conn, &bytes, answered).map_err(Verdict::Unsafe)?;
                 self.reply(node, conn, &bytes)
             }
             Output::Close { conn, .. } => {
+                let mut links = self.clients.iter().flat_map(|it| &it.link).chain(&self.deserted);
+                if links.any(|it| it.conn == conn && !it.has_ended)
+                    || self.bystanders.contains_key(&conn)
+                {
+                    return Err(Verdict::Unsafe(format!(
+                        "node {node} closes a connection for no reason"
+                    )));
+                }
                 self.deserted.retain(|link| link.conn != conn);
                 if let Some(client) = self.holder(node, conn) {
                     self.hang_up(client);
@@ -67,7 +76,9 @@ impl Run<'_> {
             Told::TornTail { .. } => self.counters.add("torn tails", 1),
             Told::ReplicaCreated { .. } => self.counters.add("replicas created", 1),
             Told::ReplicaDeleted { .. } => self.counters.add("replicas deleted", 1),
-            Told::MessageDamaged { .. } => self.counters.add("damaged messages dropped", 1),
+            Told::MessageDamaged { .. } if self.world.counters().damaged > 0 => {
+                self.counters.add("damaged messages dropped", 1);
+            }
             Told::Detour { via, .. } => {
                 self.counters.add("detours taken", u64::from(via.is_some()));
             }
@@ -90,6 +101,7 @@ impl Run<'_> {
             Told::ClockRate { .. } if self.setup.node.planted.is(Mutant::NowBeforeBatch) => {}
             // Clocks keep the bound that leases here rest on.
             Told::ClockRate { .. }
+            | Told::MessageDamaged { .. }
             | Told::Diverged { .. }
             | Told::NoMajority { .. }
             | Told::SumWrong { .. } => {
@@ -110,11 +122,15 @@ impl Run<'_> {
 
     fn reply(&mut self, node: NodeId, conn: ConnId, bytes: &[u8]) -> Result<(), Verdict> {
         if let Some(link) = self.deserted.iter_mut().find(|link| link.conn == conn) {
-            link.answers(bytes).map_err(Verdict::Unsafe)?;
+            let answers = link.answers(bytes).map_err(Verdict::Unsafe)?;
             if link.pending.is_empty() {
                 self.deserted.retain(|link| link.conn != conn);
                 let _ = self.world.request(node, Request::Closed { conn }); // Unless it is down.
             }
+            return answers
+                .iter()
+                .try_for_each(|(asked, reply)| self.learn_late(asked, reply))
+                .map_err(Verdict::Unsafe);
         }
         let Some(client) = self.holder(node, conn) else { return Ok(()) };
         let mut digest = Digest::default();
@@ -158,6 +174,7 @@ impl Run<'_> {
             Refusal::NoQuorum => "answered no quorum",
             Refusal::Later => "answered try again",
             Refusal::NoSpace => "answered no space",
+            Refusal::Unblocked => "answered unblocked",
             Refusal::Unknown => "answered unknown",
             Refusal::Invalid if was_refused && text.starts_with("EXECABORT") => "answered invalid",
             Refusal::Invalid if is_valid(pending) && !text.contains("needs feature level") => {
@@ -185,6 +202,7 @@ impl Run<'_> {
             Meaning::Declare => return count("keyspaces declared"),
             Meaning::Move => return count("moves announced"),
             Meaning::Lead => return count("leaders chosen"),
+            Meaning::Alter => return count("contracts altered"),
             Meaning::Cut => return count("splits and merges announced"),
             Meaning::Scan => {
                 let whole = self.scan.step(reply)?;
@@ -221,9 +239,27 @@ impl Run<'_> {
             self.scan.written(parts);
         }
         if let Some(probe) = &mut it.probe {
-            probe.refused |= !matches!(result, Outcome::Ok(_));
+            // A founder that is lost before the first level holds the cluster at none.
+            let is_final = matches!(reply, Reply::Error(text) if text.contains("the cluster is at 0"))
+                && self.world.ids().any(|id| self.world.is_gone(id));
+            probe.refused |= !matches!(result, Outcome::Ok(_)) && !is_final;
             probe.agenda.pop_if(|_| !probe.refused);
         }
+        self.conclude(pending, result);
+        Ok(())
+    }
+
+    /// A node is held to its word though nobody waits for it any more.
+    fn learn_late(&mut self, pending: &Pending, reply: &Reply) -> Result<(), String> {
+        match &pending.meaning {
+            Meaning::Operation { parts, .. } => self.conclude(pending, outcome(parts, reply)?),
+            Meaning::Exec { parts } => self.conclude(pending, executed(parts, reply)?),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn conclude(&mut self, pending: &Pending, result: Outcome<Vec<Answer>>) {
         match (pending.number, result) {
             (Some(number), Outcome::Unknown) => {
                 self.seen.given_up.insert(number, self.world.now().0);
@@ -233,7 +269,6 @@ impl Run<'_> {
             }
             (None, _) => {}
         }
-        Ok(())
     }
 }
 

@@ -60,6 +60,7 @@ pub(crate) fn joins(draw: &Draw, mut prng: Prng) -> Vec<Request> {
             4 => &["DECOMMISSION", &one],
             5 => &["DECOMMISSION", &one, "CANCEL"],
             6 => &["REBALANCE"],
+            _ if prng.chance(1, 2) => &["WEIGHT", &one, "3"],
             _ => &["LIST"],
         };
         let words = ["NODE"].iter().chain(words).map(|word| word.as_bytes()).collect::<Vec<_>>();

@@ -31,7 +31,7 @@ type Operation = check::Operation<Vec<Part>, Vec<Answer>>;
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
     pub(crate) history: History<Vec<Part>, Vec<Answer>>,
-    /// The number of a write in the history, and its expiry in milliseconds.
+    /// The number of a write in the history, and its expiry in milliseconds; or of a wait, and its timeout.
     pub(crate) expiries: Vec<(usize, u64)>,
     /// The node that each operation was sent to.
     pub(crate) through: Vec<NodeId>,
@@ -46,6 +46,7 @@ impl Seen {
         let without_search = match workload {
             Workload::Append => Some(self.appends()),
             Workload::Counters => self.additions(steps),
+            Workload::Queues => Some(self.queues(error)),
             _ => self.overlooked().map(Err),
         };
         match without_search {

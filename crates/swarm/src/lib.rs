@@ -7,12 +7,15 @@
 //! | `contracts` | what `default` promises there |
 //! | `pace` | [`Pace`]: what is not drawn, to measure speed by |
 //! | `boot` | nodes, made as the server makes them |
+//! | `upkeep` | what else the server does: roll calls, stops in good order |
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
 //! | `rot` | bits that flip in logs, and what must follow |
 //! | `salvage` | what is got out of such logs without their nodes |
 //! | `misreads` | logs are scrubbed, and what is read wrong is vacated |
 //! | `workload` | what clients ask; `elements`: of hashes, sets, sorted sets and lists; `bulk`: in quantity |
+//! | `queues` | workers that wait for elements, and their checker |
+//! | `bystanders` | beside them: all other commands, and clients that keep what they have read |
 //! | `moves` | what an operator asks: keyspaces that move to other nodes |
 //! | `joins` | the same: nodes that join and leave |
 //! | `cuts`, `scans` | the same: partitions that are split and joined; a SCAN beside it, and what it must meet |
@@ -47,6 +50,7 @@ mod ask;
 mod backups;
 mod boot;
 mod bulk;
+mod bystanders;
 mod client;
 mod contracts;
 mod cuts;
@@ -68,6 +72,7 @@ mod moves;
 mod pace;
 mod peace;
 mod plan;
+mod queues;
 pub mod quorums;
 mod report;
 mod rot;
@@ -80,6 +85,7 @@ mod shadow;
 mod shrink;
 mod story;
 mod sums;
+mod upkeep;
 mod watch;
 mod workload;
 

@@ -18,7 +18,7 @@ pub(crate) struct Asked {
 pub(crate) enum Meaning {
     /// Nothing the model knows (MULTI, QUEUED, SELECT, UNWATCH).
     Nothing,
-    /// One operation; the expiry it set, if any.
+    /// One operation; the expiry it set or the timeout of its wait, if any.
     Operation { parts: Vec<Part>, expires_ms: Option<u64> },
     /// WATCH of a key: if it is answered OK, a transaction may follow.
     Watch,
@@ -32,6 +32,8 @@ pub(crate) enum Meaning {
     Move,
     /// KEYSPACE LEADER.
     Lead,
+    /// KEYSPACE ALTER.
+    Alter,
     /// KEYSPACE SPLIT, MERGE and PLACE.
     Cut,
     /// A step of SCAN.
@@ -126,6 +128,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         3 if args.is(0, "KEYSPACE") && args.is(1, "CREATE") => Ok(Meaning::Declare),
         4.. if args.is(0, "KEYSPACE") && args.is(1, "MOVE") => Ok(Meaning::Move),
         5 if args.is(0, "KEYSPACE") && args.is(1, "LEADER") => Ok(Meaning::Lead),
+        5.. if args.is(0, "KEYSPACE") && args.is(1, "ALTER") => Ok(Meaning::Alter),
         4.. if args.is(0, "KEYSPACE")
             && ["SPLIT", "MERGE", "PLACE"].iter().any(|it| args.is(1, it)) =>
         {
@@ -176,6 +179,10 @@ fn operation(args: &Args, db: u64) -> Result<(Vec<Part>, Option<u64>), String> {
         3 if args.is(0, "INCRBY") => {
             let by = std::str::from_utf8(args.get(2)).ok().and_then(|text| text.parse().ok());
             one(Command::Incr(by.ok_or("INCRBY: expected a whole number")?))
+        }
+        3 if args.is(0, "BLPOP") => {
+            let millis = data::patience(args).map_err(|_| "BLPOP: expected seconds")?;
+            Ok((vec![part(1, Command::Shift)], Some(millis.unwrap_or(0))))
         }
         3.. if args.is(0, "SET") => {
             let (command, expires) = set(args)?;

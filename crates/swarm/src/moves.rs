@@ -14,6 +14,8 @@ const OPERATOR: u64 = 50;
 const CHOOSER: u64 = 58;
 /// And one for rebuilds. It keeps to its node while that lives, so it distrusts one replica of a group at a time.
 const DOUBTER: u64 = 60;
+/// And of the one who alters the contract.
+const AMENDER: u64 = 64;
 
 /// Whether there is an operator who moves keyspaces: in a world with nodes to spare.
 pub(crate) fn drawn(seed: u64, options: &Options, (profile, nodes): (Profile, &mut u64)) -> bool {
@@ -89,6 +91,19 @@ pub(crate) fn rebuilds(draw: &Draw, prng: Prng) -> Vec<Request> {
     now_and_then(draw, DOUBTER, prng, |prng| {
         let name = if prng.chance(1, 4) { "catalog" } else { prng.pick::<&str>(names(draw)) };
         args(&[b"ATOLL", b"REBUILD", name.as_bytes()])
+    })
+}
+
+/// Reads go from leases to ReadIndex and back; where keyspaces move, `default` gets more or fewer replicas.
+pub(crate) fn alterations(draw: &Draw, prng: Prng) -> Vec<Request> {
+    let world = &draw.setup.world;
+    now_and_then(draw, AMENDER, prng, |prng| {
+        let clause = match prng.below(if draw.moves { 4 } else { 2 }) {
+            0 => "READS index".into(),
+            1 => format!("READS {}", crate::leased(world).reads),
+            _ => format!("REPLICATION raft N={}", prng.range(3, world.nodes)),
+        };
+        format!("KEYSPACE ALTER default {clause}").split(' ').collect()
     })
 }
 

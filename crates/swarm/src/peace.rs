@@ -242,22 +242,29 @@ impl Run<'_> {
 
     /// All clients go, and all that the nodes have begun must end.
     pub(crate) fn tie_up(&mut self) -> Result<(), Verdict> {
+        self.outlast(|run| {
+            run.bystanders.values().filter_map(|it| Some((it.node, it.due()?))).collect()
+        })?;
+        while let Some(conn) = self.bystanders.keys().next() {
+            self.send_off(*conn);
+        }
         for link in self.clients.iter_mut().filter_map(|it| it.link.take()) {
             let _ = self.world.request(link.node, Request::Closed { conn: link.conn });
         }
         self.clients.iter_mut().for_each(|it| it.round += 1); // No probe comes back.
-        self.outlast_loose_ends()?;
-        self.outlast_loose_ends() // Those that came of ending the first.
+        self.outlast(Run::loose_ends)?;
+        self.outlast(Run::loose_ends) // Those that came of ending the first.
     }
 
-    fn outlast_loose_ends(&mut self) -> Result<(), Verdict> {
-        let (mut left, end) = (self.loose_ends(), self.world.now() + TIED_UP);
+    /// Waits until each of what is `open` at some node has ended.
+    fn outlast(&mut self, open: fn(&Self) -> BTreeSet<(NodeId, String)>) -> Result<(), Verdict> {
+        let (mut left, end) = (open(self), self.world.now() + TIED_UP);
         while let Some((node, what)) = left.first() {
             if self.world.now() >= end {
                 return Err(Verdict::Stuck(format!("node {node} is never rid of {what}")));
             }
             self.go(self.world.now() + TICK)?;
-            left = &left & &self.loose_ends();
+            left = &left & &open(self);
         }
         Ok(())
     }

@@ -5,7 +5,7 @@
 use crate::Workload;
 use crate::cuts::{cuts, scans};
 use crate::joins::joins;
-use crate::moves::{choices, moves, rebuilds};
+use crate::moves::{alterations, choices, moves, rebuilds};
 use crate::schedule;
 use crate::setup::{Draw, Options, Profile, Setup};
 use crate::workload::Source;
@@ -76,6 +76,9 @@ impl Plan {
         if draw.cuts {
             requests.extend(cuts(&draw, prng.fork(6)));
             requests.extend(scans(&draw, prng.fork(7)));
+        }
+        if options.pace.is_none() && options.leases.is_none() && prng.fork(14).chance(1, 4) {
+            requests.extend(alterations(&draw, prng.fork(15)));
         }
         if options.rebuilds {
             requests.extend(rebuilds(&draw, prng.fork(9)));

@@ -18,7 +18,7 @@ mod tests;
 mod versions;
 
 pub use books::Books;
-pub use cluster::{Cluster, NODES, Nodes};
+pub use cluster::{Cluster, NODES, Nodes, assert_no_alarm};
 pub use registers::{History, record, registers};
 
 use crate::client::{Refusal, refusal};
@@ -56,9 +56,14 @@ fn says_something([all, answered, overlapping]: [u64; 3]) -> bool {
 /// What a reply means that is not the one hoped for: it must be an error, which is held to its word.
 fn error<R>(text: &str) -> Result<Outcome<R>, String> {
     let text = text.strip_prefix('-').ok_or_else(|| format!("a reply of no known kind: {text}"))?;
-    // Only quorums may be behind.
-    let refused = text.starts_with("BEHIND ") || refusal(text)? != Refusal::Unknown;
-    Ok(if refused { Outcome::Failed } else { Outcome::Unknown })
+    if text.starts_with("BEHIND ") || text.starts_with("ERR stale context") {
+        return Ok(Outcome::Failed); // Only quorums say these.
+    }
+    match refusal(text)? {
+        Refusal::Unknown => Ok(Outcome::Unknown),
+        Refusal::Invalid => Err(format!("a valid command is answered {text}")),
+        _ => Ok(Outcome::Failed),
+    }
 }
 
 /// A run goes on until it says something, but no longer than so many times as long as most.

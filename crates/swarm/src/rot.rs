@@ -13,7 +13,7 @@ use sim::disk::{Crash, Fault};
 use sim::{SimDisk, What};
 use std::collections::BTreeSet;
 use stdx::{NodeId, Prng};
-use storage::{Damage, Groups, Log, LogConfig};
+use storage::{Damage, Groups, Log, LogConfig, LogError};
 
 /// So many bits are tried: most of a log's files is zeros, or released.
 const TRIES: usize = 24;
@@ -67,11 +67,15 @@ fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Ve
     let mut trial = disk.clone();
     trial.crash_as(prng, Crash::LoseAll);
     trial.forget_faults();
+    trial.make_room();
     let (file, byte) = trial.place(prng.next_u64()).filter(|it| disk.content(&it.0).is_some())?;
     let fault = Fault::BitFlip { file, bit: byte * 8 + prng.below(8) };
-    let (_, before) = Log::open(trial.clone(), config).ok()?;
+    let (_, before) = Log::open(trial.clone(), config).expect("no flip before has ended the node");
     trial.inject(fault.clone());
-    let (_, after) = Log::open(trial, config).ok()?;
+    let (_, after) = match Log::open(trial, config) {
+        Err(LogError::Missing { .. }) => return None,
+        opened => opened.expect("only a flip in the last batch keeps a log from opening"),
+    };
     // By positions: an older damage is another value once the header that has its roster is hit.
     let is_new = |it: &Damage| before.damage.iter().all(|old| old.positions != it.positions);
     let groups: Vec<_> = after.damage.into_iter().filter(is_new).map(|it| it.groups).collect();
@@ -87,7 +91,7 @@ impl Run<'_> {
         if self.setup.profile != Profile::Rot || is_spared || self.world.core(node).is_some() {
             return;
         }
-        let config = self.world.boot().log_config();
+        let config = self.world.boot().log;
         let found = (0..TRIES).find_map(|_| flip(self.world.disk(node)?, config, prng));
         let Some((fault, groups)) = found else { return };
         self.world.record(Some(node), || What::Note("has a bit flipped in its log".into()));

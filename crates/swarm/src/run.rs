@@ -2,6 +2,7 @@
 
 use crate::backups::{ARCHIVIST, Archivist};
 use crate::boot::NodeBoot;
+use crate::bystanders::Bystanders;
 use crate::client::{Client, Link};
 use crate::engines::Engines;
 use crate::judge::{Finding, Seen};
@@ -9,7 +10,7 @@ use crate::plan::Plan;
 use crate::report::{Counters, Report, Verdict};
 use crate::rot::Rot;
 use crate::scans::Scan;
-use crate::setup::{Options, Profile, Setup};
+use crate::setup::{Options, Profile, Setup, Workload};
 use crate::shadow::Shadow;
 use crate::watch::Watch;
 use node::Node;
@@ -44,6 +45,10 @@ pub(crate) enum Token {
     Leave(usize),
     /// The engine of a node has done what it was asked.
     Engine(NodeId),
+    /// A node is told to stop, and hands over.
+    Resign(NodeId),
+    /// It ends what waits.
+    Drain(NodeId),
 }
 
 impl Token {
@@ -55,6 +60,8 @@ impl Token {
             Token::Patience(client) => 3 | (client as u64) << 8,
             Token::Engine(node) => 4 | node.0 << 8,
             Token::Leave(client) => 5 | (client as u64) << 8,
+            Token::Resign(node) => 6 | node.0 << 8,
+            Token::Drain(node) => 7 | node.0 << 8,
         }
     }
 
@@ -66,6 +73,8 @@ impl Token {
             2 => Token::Probe(client, token >> 24),
             4 => Token::Engine(NodeId(token >> 8)),
             5 => Token::Leave(client),
+            6 => Token::Resign(NodeId(token >> 8)),
+            7 => Token::Drain(NodeId(token >> 8)),
             _ => Token::Patience(client),
         }
     }
@@ -79,6 +88,7 @@ pub(crate) struct Run<'a> {
     pub(crate) clients: Vec<Client>,
     /// Connections that their clients have left without closing them: a node owes its answers all the same.
     pub(crate) deserted: Vec<Link>,
+    pub(crate) bystanders: Bystanders,
     pub(crate) seen: Seen,
     pub(crate) watch: Watch,
     pub(crate) counters: Counters,
@@ -95,7 +105,7 @@ pub(crate) struct Run<'a> {
     /// Nodes that the cluster has struck out.
     pub(crate) struck: BTreeSet<NodeId>,
     /// Clients make requests of their own accord.
-    load: bool,
+    pub(crate) load: bool,
 }
 
 thread_local! {
@@ -190,7 +200,7 @@ impl<'a> Run<'a> {
         let setup = plan.setup.clone();
         let boot = NodeBoot {
             config: setup.node.clone(),
-            segment_bytes: setup.segment_bytes,
+            log: crate::boot::log_config(plan.seed, &setup),
             upgrades: setup.profile == Profile::Upgrades,
             // A copy of a disk that starts until its log has grown is not told from the disk.
             crashes: !matches!(setup.profile, Profile::Calm | Profile::Restored),
@@ -209,6 +219,7 @@ impl<'a> Run<'a> {
             plan,
             clients: Vec::new(),
             deserted: Vec::new(),
+            bystanders: Bystanders::new(),
             seen: Seen::default(),
             watch: Watch::new(setup.witness, plan.clients().contains(&ARCHIVIST)),
             counters: Counters::default(),
@@ -258,6 +269,7 @@ impl<'a> Run<'a> {
         for (at, fault) in &self.plan.faults {
             self.world.schedule(Instant(0) + *at, fault.clone());
         }
+        self.plan_stops();
         self.world.at(Instant(0), Token::Tick.pack());
         for client in 0..self.clients.len() {
             self.next_ask(client);
@@ -266,6 +278,7 @@ impl<'a> Run<'a> {
         self.load = false;
         self.make_peace();
         self.settle()?;
+        self.finish_restore()?;
         self.probe()?;
         self.converge()?;
         self.tie_up()
@@ -302,6 +315,7 @@ impl<'a> Run<'a> {
                     self.counters.add("crashes amid vacating", 1);
                 }
                 self.deserted.retain(|link| link.node != node);
+                self.bystanders.retain(|_, it| it.node != node);
                 if let Why::BootFailed(reason) = why {
                     self.no_start(node, &reason)?;
                 }
@@ -342,6 +356,10 @@ impl<'a> Run<'a> {
         match token {
             Token::Tick => {
                 self.world.at(self.world.now() + TICK, Token::Tick.pack());
+                self.call_roll()?;
+                if self.load && self.setup.workload == Workload::Queues {
+                    self.stand_by();
+                }
                 if self.setup.profile == Profile::Misreads {
                     let nodes: Vec<NodeId> = self.world.ids().collect();
                     nodes.iter().for_each(|node| self.ration(*node, self.load));
@@ -356,6 +374,12 @@ impl<'a> Run<'a> {
             Token::Patience(client) => self.impatient(client),
             Token::Leave(client) => self.leave(client),
             Token::Engine(node) => self.engine_done(node),
+            Token::Resign(node) => {
+                let is_up = self.world.request(node, node::Request::Resign).is_ok();
+                self.world.record(Some(node), || What::Note("is told to stop".into()));
+                self.counters.add("stops begun", is_up.into());
+            }
+            Token::Drain(node) => _ = self.world.request(node, node::Request::Drain),
         }
         Ok(())
     }

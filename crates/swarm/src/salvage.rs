@@ -31,7 +31,7 @@ impl Run<'_> {
         let mut salvage = Salvage::new(&boot.config);
         for mut disk in nodes.iter().filter_map(|id| self.world.disk(*id)).cloned() {
             disk.forget_faults();
-            let (mut log, found) = Log::open(disk, boot.log_config()).map_err(|e| e.to_string())?;
+            let (mut log, found) = Log::open(disk, boot.log).map_err(|e| e.to_string())?;
             salvage.read((&mut log, &found), |_| true).map_err(|e| e.to_string())?;
         }
         Ok(salvage)

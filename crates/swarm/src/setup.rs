@@ -98,6 +98,8 @@ pub enum Workload {
     Collections,
     /// Thousands of keys, long pipelines and values, long lives. Not drawn either.
     Bulk,
+    /// Workers that wait for elements, beside clients that use all else. Nor is this.
+    Queues,
 }
 
 impl Workload {
@@ -116,15 +118,15 @@ impl Workload {
     fn weight(self) -> u64 {
         match self {
             Workload::Registers | Workload::Expiry | Workload::Collections => 2,
-            Workload::Transactions | Workload::Keyspaces | Workload::Bulk => 2,
+            Workload::Transactions | Workload::Keyspaces | Workload::Bulk | Workload::Queues => 2,
             Workload::Counters => 3,
             Workload::Append => 6,
         }
     }
 
-    /// Whether keys expire: then clocks must not jump, or nobody could say when.
+    /// Whether keys or waits expire: then clocks must not jump, or nobody could say when.
     pub(crate) fn expires(self) -> bool {
-        matches!(self, Workload::Expiry | Workload::Bulk)
+        matches!(self, Workload::Expiry | Workload::Bulk | Workload::Queues)
     }
 }
 
@@ -239,6 +241,12 @@ impl Options {
             workload: Some(Workload::Append),
             ..Options::rot(seed)
         }
+    }
+
+    /// Or with workers; in every fifth, replicas are rebuilt.
+    pub fn queues(seed: u64) -> Options {
+        let (workload, rebuilds) = (Some(Workload::Queues), seed % 5 == 4);
+        Options { profile: None, workload, rebuilds, ..Options::rot(seed) }
     }
 
     /// Or with backups; in every third world partitions change though members do not.

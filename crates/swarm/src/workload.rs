@@ -24,6 +24,7 @@ pub(crate) fn keys(workload: Workload, db: u64) -> &'static [&'static str] {
         (Workload::Keyspaces, _) => &["plain"],
         (Workload::Transactions, _) => &["a", "b", "c"],
         (Workload::Collections, _) => &elements::KEYS,
+        (Workload::Queues, _) => &["k2", "k3"],
         _ => &["k1", "k2", "k3", "k4"],
     }
 }
@@ -76,6 +77,7 @@ impl Source {
             Workload::Expiry => self.expiry(name),
             Workload::Transactions => self.several(db, name),
             Workload::Collections => self.of_collection(name),
+            Workload::Queues => self.of_queue(name),
         }
     }
 
@@ -160,7 +162,7 @@ impl Source {
     /// What each client reads at the end.
     pub(crate) fn last_reads(&self, name: &[u8]) -> Vec<Args> {
         match self.workload {
-            Workload::Collections => elements::reads(name),
+            Workload::Collections | Workload::Queues => elements::reads(name),
             _ => vec![args(&[b"GET", name])],
         }
     }
@@ -170,6 +172,7 @@ impl Source {
         match self.workload {
             Workload::Counters => args(&[b"INCRBY", name, b"1"]),
             Workload::Collections => self.last_of_collection(name),
+            Workload::Queues => args(&[b"RPUSH", name, self.element().as_bytes()]),
             Workload::Append => {
                 // Unique as all tokens are: sent again after a lost answer, it is another command.
                 self.next += 1;

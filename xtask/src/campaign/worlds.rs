@@ -31,12 +31,14 @@ pub(super) enum Worlds {
     Stalls,
     /// Clients give up soon.
     Hasty,
+    /// Workers wait for elements, and other clients use all else.
+    Queues,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 11] = [
+    const NAMED: [(Worlds, &str); 12] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -47,6 +49,7 @@ impl Worlds {
         (Worlds::Narrow, "--narrow"),
         (Worlds::Stalls, "--stalls"),
         (Worlds::Hasty, "--hasty"),
+        (Worlds::Queues, "--queues"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -65,6 +68,7 @@ impl Worlds {
             Worlds::Narrow => return Options::narrow(seed),
             Worlds::Stalls => return Options::stalls(seed),
             Worlds::Hasty => return Options::hasty(seed),
+            Worlds::Queues => return Options::queues(seed),
             Worlds::Backups => return Options::backups(seed),
             _ => {}
         }
@@ -115,6 +119,9 @@ impl Worlds {
             Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
             Worlds::Hasty => [&MEMBERS[..], &["answered unknown"]].concat(),
+            Worlds::Queues => {
+                [&MEMBERS[..], &["answered unblocked", "copies invalidated"]].concat()
+            }
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }

@@ -71,7 +71,10 @@ impl Named for Profile {
 
 impl Named for Workload {
     fn all() -> Vec<Workload> {
-        Workload::ALL.into_iter().chain([Workload::Collections, Workload::Bulk]).collect()
+        Workload::ALL
+            .into_iter()
+            .chain([Workload::Collections, Workload::Bulk, Workload::Queues])
+            .collect()
     }
 }
 

@@ -12,7 +12,7 @@ use crate::proposal::{Operation, Outcome};
 use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
 use protocol::Effects;
-use stdx::{Duration, Instant, Now};
+use stdx::{Duration, Instant, Mutant, Now};
 use wire::resp::{Args, Reply};
 
 /// A client that would wait for ever is told so after a year.
@@ -162,7 +162,7 @@ impl Node {
         while let Some(group) = self.gateway.waits.at_once.pop_first() {
             loop {
                 let over = self.gateway.waits.take(group);
-                if over.is_empty() {
+                if over.is_empty() || self.config.planted.is(Mutant::LeaveInSilence) {
                     break;
                 }
                 let operation = Operation::Leave { over };

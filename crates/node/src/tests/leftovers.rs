@@ -120,13 +120,17 @@ fn a_node_that_only_notes_what_others_write_releases_its_log_and_then_rests() {
 fn groups_in_memory_take_nothing_of_the_cache_that_a_start_has_for_tables_on_disk() {
     let mut alone = cluster(&[""], |mut config| {
         config.tables.cache = 8 << 20;
-        Config { chunk_bytes: 64 << 10, snapshot_bytes: 8 << 20, ..config }
+        Config { chunk_bytes: 64 << 10, snapshot_bytes: 64 << 10, ..config }
     });
     alone.does("KEYSPACE CREATE idle PARTITIONS 256");
     alone.does("KEYSPACE CREATE d TABLE disk");
-    for field in 0..400 {
-        alone.says(&format!("HSET d:hash {} {}", field % 40, "v".repeat(10_000)));
-    }
+    // Only a large table has entries between its snapshot and a note: those are what a start applies.
+    let value = "v".repeat(10_000);
+    (0..400).for_each(|key| alone.does(&format!("SET d:{key} {value}")));
+    assert!((0..2_000).any(|nth| {
+        alone.says(&format!("HSET d:hash {} {value}", nth % 40));
+        nth > 500 && alone.core(0).groups().any(|(_, it)| it.noted > it.raft.mark().index + 20)
+    }));
     alone.crash(0);
     let (mut engine, mut loads) = (engine().0, 0);
     let mut counting = |ask: storage::table::Ask| {
@@ -135,6 +139,7 @@ fn groups_in_memory_take_nothing_of_the_cache_that_a_start_has_for_tables_on_dis
     };
     let log = Log::open(alone.down[0].take().unwrap(), LogConfig::default()).unwrap();
     let (config, now) = ((alone.configure)(1), alone.time());
-    crate::start(log, config, now, Prng::new(0), Some(&mut counting), &mut |_, _| {}).unwrap();
-    assert!(loads < 10, "{loads}");
+    let node = crate::start(log, config, now, Prng::new(0), Some(&mut counting), &mut |_, _| {});
+    let redone: u64 = node.unwrap().host.core().groups().map(|(_, it)| it.redone).sum();
+    assert!(redone > 100_000 && loads < 5, "{loads} loads for {redone} bytes of entries");
 }

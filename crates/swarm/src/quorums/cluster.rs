@@ -69,7 +69,7 @@ impl Boot for Nodes {
     fn boot(&mut self, start: Start) -> Result<Booted<Node>, BootFailed> {
         if start.node.0 > self.count && self.invitation.is_none() {
             let disk = Some(Box::new(start.disk));
-            return Err(BootFailed { reason: "nobody was invited to this place".into(), disk });
+            return Err(BootFailed { reason: crate::boot::AWAITED.into(), disk });
         }
         let failed = |reason: String| BootFailed { reason, disk: None };
         let log = LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() };
@@ -84,8 +84,36 @@ impl Boot for Nodes {
             &mut |_, _| {},
         );
         let node = node.map_err(|error| failed(error.to_string()))?;
+        assert!(!node.events.iter().any(is_alarm), "{:?}", node.events);
         let durable = node.host.durable();
         Ok(Booted { core: node.host.into_core(), log: node.log, recovered, durable })
+    }
+}
+
+fn is_alarm(told: &node::Event) -> bool {
+    use node::Event::{Damaged, Diverged, MessageDamaged, NoMajority, PeerRefused, SumWrong};
+    matches!(
+        told,
+        Damaged { .. }
+            | Diverged { .. }
+            | MessageDamaged { .. }
+            | NoMajority { .. }
+            | PeerRefused { .. }
+            | SumWrong { .. }
+    )
+}
+
+/// Panics if a node stops, does not start or calls for its operator: no fault of these worlds is a reason to.
+pub fn assert_no_alarm(event: &Event<Node>) {
+    match event {
+        Event::Output { node, output: Output::Stop(why) }
+        | Event::Down { node, why: sim::Why::BootFailed(why) } => {
+            assert!(why == crate::boot::AWAITED, "node {node} is down for good: {why}");
+        }
+        Event::Output { node, output: Output::Event(told) } => {
+            assert!(!is_alarm(told), "node {node}: {told:?}");
+        }
+        _ => {}
     }
 }
 
@@ -191,6 +219,7 @@ impl<W> Cluster<W> {
     }
 
     fn hear(&mut self, event: Event<Node>) {
+        assert_no_alarm(&event);
         let at = self.world.now();
         match event {
             Event::Output { node, output: Output::Reply { conn, bytes, .. } }

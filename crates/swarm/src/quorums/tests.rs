@@ -5,7 +5,7 @@ use super::*;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, linearizable};
 
-const REFUSALS: [&str; 4] = ["-CLUSTERDOWN no", "-BEHIND no", "-TRYAGAIN no", "-ERR no"];
+const REFUSALS: [&str; 3] = ["-CLUSTERDOWN no", "-BEHIND no", "-TRYAGAIN no"];
 const UNKNOWN: &str = "-UNKNOWN outcome";
 
 /// Whether key 0 may hold these after an acknowledged 0 and `writes`, each of which saw the one before.

@@ -98,6 +98,9 @@ impl Clients {
             let asked = matches!(answer.waits, Waits::Read { .. } | Waits::Write { .. });
             let counts = asked && !text.starts_with('-');
             self.operations[1] += u64::from(counts);
+            if text.starts_with('-') && !matches!(answer.waits, Waits::Move) {
+                self.note(super::error::<()>(&text).map(drop));
+            }
             match answer.waits {
                 Waits::Read { key, floor } => {
                     if self.heard(answer.node, key, &text) {

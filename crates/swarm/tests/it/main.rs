@@ -12,6 +12,7 @@ mod haste;
 mod mutants;
 mod narrow;
 mod promises;
+mod queues;
 mod quorums;
 mod rates;
 mod rebuilds;

@@ -78,6 +78,7 @@ impl Cluster {
     }
 
     fn hear(&mut self, event: Event<Node>) {
+        swarm::quorums::assert_no_alarm(&event);
         match event {
             Event::Output { node, output: Output::Reply { conn, bytes, .. } } => {
                 let text =

@@ -94,6 +94,7 @@ impl Trial {
     fn pass(&mut self, span: Duration) {
         let until = self.world.now() + span;
         while let Some(event) = self.world.run_until(until) {
+            swarm::quorums::assert_no_alarm(&event);
             match event {
                 Event::Output { node, output: Output::Reply { conn, bytes, .. } } => {
                     self.hear((node, conn), &String::from_utf8_lossy(&bytes));

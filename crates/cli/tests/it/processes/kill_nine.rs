@@ -98,7 +98,11 @@ impl Caller {
         let answer = client.call(&words(&op));
         let returned = self.shared.now();
         let outcome = match answer {
-            Err(_) => {
+            Err(error) => {
+                use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+                let has_ended =
+                    matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof);
+                assert!(has_ended, "a node that lives answers, and in RESP: {error}");
                 self.connection = None;
                 Outcome::Unknown
             }
