@@ -58,6 +58,8 @@ struct Peer {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clocks {
     peers: BTreeMap<NodeId, Peer>,
+    /// How many nodes the cluster has.
+    nodes: usize,
     /// By how many microseconds the clock here is ahead of most others, if it is wrong.
     pub(crate) off: Option<i64>,
     /// What the clock here showed last, and when.
@@ -122,8 +124,8 @@ impl Clocks {
 
     /// The time for a log that has `reached` one. While the clock here is unconfirmed, and more than a leap ahead of
     /// the median of all that are known, that median. Of two the earlier: if that is the wrong one, only what is
-    /// written meanwhile expires too soon. A clock that is far behind the log is wrong: a peer's has no say, and
-    /// the one here gives way to the median as well.
+    /// written meanwhile expires too soon. A clock that is far behind the log is wrong, and has no say. A later
+    /// time cannot be taken back: that needs a majority of all nodes.
     pub(crate) fn for_log(&self, now: Now, reached: WallClock) -> WallClock {
         if self.is_confirmed {
             return now.wall;
@@ -135,8 +137,11 @@ impl Clocks {
             told.filter(|it| !is_behind(*it, reached)).chain([now.wall.0]).collect();
         all.sort_unstable();
         let median = all[(all.len() - 1) / 2];
-        let is_wrong = is_behind(median, now.wall) || is_behind(now.wall.0, reached);
-        if is_wrong { WallClock(median) } else { now.wall }
+        match all.iter().nth_back(self.nodes / 2).copied().map(WallClock) {
+            _ if is_behind(median, now.wall) => WallClock(median),
+            Some(of_most) if is_behind(now.wall.0, of_most) => of_most,
+            _ => now.wall,
+        }
     }
 
     /// What the machine's clock shows at a [steady](Clocks::steady) time.
@@ -218,6 +223,7 @@ impl Node {
             self.clocks.believed = None;
         }
         self.clocks.is_confirmed |= self.cluster.nodes.len() == 1;
+        self.clocks.nodes = self.cluster.nodes.len();
         self.clocks.steady(now)
     }
 

@@ -75,6 +75,11 @@ impl Cluster {
         self.pass(Duration::from_secs(10));
     }
 
+    fn follows_its_clock(&mut self, node: NodeId) -> bool {
+        let seconds: u64 = self.ask(node, "TIME").split(' ').nth(2).unwrap().parse().unwrap();
+        seconds.abs_diff(self.world.clock(node).wall.millis() / 1000) < 5
+    }
+
     fn shows_everywhere(&mut self, value: &str) {
         for node in Vec::from_iter(self.world.ids()) {
             assert_eq!(
@@ -167,16 +172,43 @@ fn a_lock_lasts_its_time_whichever_way_the_leaders_clock_jumps() {
 }
 
 #[test]
+fn a_sole_voter_whose_clock_is_behind_goes_by_the_others() {
+    let mut cluster = Cluster::with_expiries();
+    assert_eq!(cluster.ask(NodeId(1), "KEYSPACE CREATE one REPLICATION raft N=1"), "+OK");
+    for (by, restarts, millis) in [(DAY, true, 300), (50_000_000, false, 10_000)] {
+        for wrong in Vec::from_iter(cluster.world.ids()) {
+            cluster.pass(Duration::from_secs(60));
+            cluster.world.apply(&Fault::ClockJump(wrong, -by));
+            if restarts {
+                cluster.world.crash(wrong);
+                cluster.world.restart(wrong);
+            }
+            cluster.pass(Duration::from_millis(millis));
+            assert_eq!(cluster.ask(wrong, "SET one:lock a NX EX 30"), "+OK");
+            cluster.world.apply(&Fault::ClockJump(wrong, by));
+            cluster.pass(Duration::from_secs(10));
+            assert_eq!(cluster.ask(wrong, "GET one:lock"), "$1 a", "{wrong} by {by}");
+        }
+    }
+}
+
+#[test]
+fn a_clock_that_nobody_has_confirmed_may_be_set_back() {
+    let mut cluster = Cluster::with_expiries();
+    cluster.world.apply(&Fault::PowerOff);
+    cluster.jump_all(DAY);
+    cluster.world.restart(NodeId(1));
+    cluster.pass(Duration::from_secs(5));
+    cluster.jump_all(-DAY);
+    assert!(cluster.follows_its_clock(NodeId(1)));
+}
+
+#[test]
 fn short_jumps_of_all_clocks_are_followed() {
     for by in [-20_000_000, 20_000_000] {
         let mut cluster = Cluster::with_expiries();
         cluster.jump_all(by);
-        let said = cluster.ask(NodeId(1), "TIME");
-        let seconds: u64 = said.split(' ').nth(2).unwrap().parse().unwrap();
-        assert!(
-            seconds.abs_diff(cluster.world.clock(NodeId(1)).wall.millis() / 1000) < 5,
-            "{by}: {said}"
-        );
+        assert!(cluster.follows_its_clock(NodeId(1)), "{by}");
     }
 }
 

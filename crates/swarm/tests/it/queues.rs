@@ -13,6 +13,7 @@ fn each_element_goes_to_one_worker_in_order() {
 #[test]
 fn planted_bugs_are_found() {
     for (mutant, words) in [
+        (Mutant::AckBeforeSync, "not linearizable: element"),
         (Mutant::WaitAgain, ""),
         (Mutant::SnapshotWithoutWaiters, ""),
         (Mutant::LeaveInSilence, "never rid of a group in which clients wait"),
@@ -20,7 +21,8 @@ fn planted_bugs_are_found() {
         (Mutant::TrackTheLost, "stale copy"),
     ] {
         recorded::seed("queues", mutant, 0..1_000, |seed| {
-            let options = Options { planted: Planted::one(mutant), ..Options::queues(seed) };
+            let options =
+                Options { planted: Planted::one(mutant), witness: false, ..Options::queues(seed) };
             let verdict = run_seed(seed, options).verdict;
             !verdict.is_ok() && verdict.to_string().contains(words)
         });
