@@ -14,7 +14,7 @@ mkdir -p "$out"
 # Counters in the simulator and the checkers would only make them slow.
 cat > "$out/rustc" <<'END'
 #!/bin/sh
-case "$CARGO_PKG_NAME" in node | raft | storage | swarm) exec "$@" -C instrument-coverage ;; esac
+case "$CARGO_PKG_NAME" in node | raft | swarm) exec "$@" -C instrument-coverage ;; esac
 exec "$@"
 END
 chmod +x "$out/rustc"
@@ -25,6 +25,6 @@ tests=$(RUSTC_WORKSPACE_WRAPPER=$out/rustc CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV
 # One thread: counters are not atomic, and most counts are differences of them.
 (cd crates/swarm && LLVM_PROFILE_FILE=$out/counts/%p.profraw "$tests" --quiet --test-threads 1 "$@")
 "$llvm/llvm-profdata" merge --sparse "$out"/counts/*.profraw -o "$out/all.profdata"
-of=("$tests" --instr-profile "$out/all.profdata" crates/{node,raft,storage}/src)
+of=("$tests" --instr-profile "$out/all.profdata" crates/{node,raft}/src)
 "$llvm/llvm-cov" show "${of[@]}" --show-instantiations=false --output-dir "$out/lines"
 "$llvm/llvm-cov" report "${of[@]}" --show-region-summary=false --show-branch-summary=false

@@ -179,6 +179,7 @@ impl SimDisk {
     /// A crash of the given kind. Faults that wait for a verb are forgotten; a full disk stays full.
     pub fn crash_as(&mut self, prng: &mut Prng, crash: Crash) {
         self.forget_faults();
+        self.has_refused = false;
         let torn = match crash {
             Crash::Process => return,
             Crash::Power { torn_per_mille } => Some(torn_per_mille),
@@ -251,7 +252,6 @@ impl SimDisk {
     /// Faults that wait for a verb are forgotten.
     pub fn forget_faults(&mut self) {
         (self.fail_sync, self.misdirect, self.stale) = (None, None, None);
-        self.has_refused = false;
     }
 
     /// Whether a planted fault has failed a verb since the last crash. Any other error is the caller's bug.
