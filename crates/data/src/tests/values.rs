@@ -228,7 +228,7 @@ fn a_list_has_the_fingerprint_of_its_elements_wherever_it_is_changed() {
     for (len, first, last) in
         (1..12).flat_map(|n| (0..n).flat_map(move |a| (a..n).map(move |b| (n, a, b))))
     {
-        let mut list = crate::value::List::default();
+        let mut list = List::default();
         (0..len).for_each(|at: usize| list.insert(at, &at.to_le_bytes()));
         list.insert(first, b"new");
         list.check();
