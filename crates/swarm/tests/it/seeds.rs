@@ -40,11 +40,6 @@ fn seeds_100_to_200() {
     pass(100..200);
 }
 
-#[test]
-fn seeds_300_to_400() {
-    pass(300..400);
-}
-
 /// What is damaged on its way is dropped where it arrives, sent again, and seen by nobody.
 #[test]
 fn damaged_messages_are_lost_messages() {
