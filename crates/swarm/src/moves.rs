@@ -37,13 +37,8 @@ fn names(draw: &Draw) -> &'static [&'static str] {
     }
 }
 
-/// Moves from early on to the end. A node that will stop for good is no target: nothing could ever move there. A
-/// keyspace keeps at `least` so many replicas.
-pub(crate) fn moves(
-    draw: &Draw,
-    (faults, least): (&[(Duration, Fault)], usize),
-    mut prng: Prng,
-) -> Vec<Request> {
+/// The nodes that will not stop for good.
+fn lasting(draw: &Draw, faults: &[(Duration, Fault)]) -> Vec<NodeId> {
     let doomed = |node: &NodeId| {
         let ends = |fault: &Fault| match fault {
             Fault::CrashStop(of) | Fault::FailStop(of) | Fault::PutBack(of) => of == node,
@@ -51,8 +46,17 @@ pub(crate) fn moves(
         };
         faults.iter().any(|(_, fault)| ends(fault))
     };
-    let nodes: Vec<NodeId> = (1..=draw.setup.world.nodes).map(NodeId).collect();
-    let able: Vec<NodeId> = nodes.into_iter().filter(|node| !doomed(node)).collect();
+    (1..=draw.setup.world.nodes).map(NodeId).filter(|node| !doomed(node)).collect()
+}
+
+/// Moves from early on to the end. A node that will stop for good is no target: nothing could ever move there. A
+/// keyspace keeps at `least` so many replicas.
+pub(crate) fn moves(
+    draw: &Draw,
+    (faults, least): (&[(Duration, Fault)], usize),
+    mut prng: Prng,
+) -> Vec<Request> {
+    let able = lasting(draw, faults);
     let lost = able.len() < draw.setup.world.nodes as usize;
     let joins = draw.setup.node.members.len() as u64 != draw.setup.world.nodes;
     let keyspaces = names(draw);
@@ -94,11 +98,13 @@ pub(crate) fn rebuilds(draw: &Draw, prng: Prng) -> Vec<Request> {
     })
 }
 
-/// Reads go from leases to ReadIndex and back; where keyspaces move, `default` gets more or fewer replicas.
-pub(crate) fn alterations(draw: &Draw, prng: Prng) -> Vec<Request> {
+/// Reads go from leases to ReadIndex and back; where keyspaces move, `default` gets more or fewer replicas. Not if
+/// a node will stop for good: a move to it waits for an operator.
+pub(crate) fn alterations(draw: &Draw, faults: &[(Duration, Fault)], prng: Prng) -> Vec<Request> {
     let world = &draw.setup.world;
+    let resizes = draw.moves && lasting(draw, faults).len() as u64 == world.nodes;
     now_and_then(draw, AMENDER, prng, |prng| {
-        let clause = match prng.below(if draw.moves { 4 } else { 2 }) {
+        let clause = match prng.below(if resizes { 4 } else { 2 }) {
             0 => "READS index".into(),
             1 => format!("READS {}", crate::leased(world).reads),
             _ => format!("REPLICATION raft N={}", prng.range(3, world.nodes)),

@@ -78,7 +78,7 @@ impl Plan {
             requests.extend(scans(&draw, prng.fork(7)));
         }
         if options.pace.is_none() && options.leases.is_none() && prng.fork(14).chance(1, 4) {
-            requests.extend(alterations(&draw, prng.fork(15)));
+            requests.extend(alterations(&draw, &faults, prng.fork(15)));
         }
         if options.rebuilds {
             requests.extend(rebuilds(&draw, prng.fork(9)));
