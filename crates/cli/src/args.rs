@@ -172,6 +172,13 @@ pub(crate) enum KeyspaceVerb {
         #[arg(long, value_name = "NODE")]
         to: u64,
     },
+    /// Set a keyspace's time back to the present, after clocks that were ahead have been set right
+    ///
+    /// Keys expire again. Those that were given a time to live meanwhile last longer by as much as it was ahead.
+    Rewind {
+        /// Its name, or a partition's
+        name: String,
+    },
     /// Split a range in two at a key while it is served; `show` tells how far it is
     Split(Cut),
     /// Join the two ranges that meet at a key

@@ -35,6 +35,10 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             client.ask(&["KEYSPACE", "LEADER", name, "TO", &to.to_string()])?;
             out::line(format_args!("node {to} leads {name}"));
         }
+        KeyspaceVerb::Rewind { name } => {
+            client.ask(&["KEYSPACE", "REWIND", name])?;
+            out::line(format_args!("the time of {name} is no more than a minute ahead"));
+        }
         KeyspaceVerb::Split(it) => cut(&mut client, "SPLIT", it)?,
         KeyspaceVerb::Merge(it) => cut(&mut client, "MERGE", it)?,
         KeyspaceVerb::Place { name, place, dry_run, .. } => {

@@ -65,7 +65,9 @@ mod view;
 mod work;
 
 pub use changes::{Attempt, Changed, Lag, Left};
-pub use commands::{awaited, lost, may_wait, offers, only, patience, settled, with_patience};
+pub use commands::{
+    LONGEST_REPLY, awaited, lost, may_wait, offers, only, patience, settled, with_patience,
+};
 pub use db::{Burden, Db, Flushed};
 pub use entry::Entry;
 pub use events::{Classes, Event, FLUSHED};

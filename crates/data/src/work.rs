@@ -24,6 +24,10 @@ const ELEMENT: usize = 128;
 const PASSED: usize = 8;
 /// One that is removed from a collection.
 const REMOVED: usize = 32;
+/// A byte of a float.
+const DIGIT: usize = 2;
+/// A pending entry that may be claimed.
+const CLAIM: usize = 2_048;
 /// A step of a script.
 const STEP: u64 = 32;
 /// Lua's libraries are built for each script.
@@ -33,7 +37,8 @@ const SCRIPT: u64 = 1 << 17;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     done: Cell<u64>,
-    most: Option<u64>,
+    is_rehearsed: bool,
+    edition: Edition,
 }
 
 impl Work {
@@ -41,8 +46,7 @@ impl Work {
     pub const ENOUGH: u64 = 1 << 26;
 
     pub(crate) fn new(edition: Edition, is_rehearsed: bool) -> Work {
-        let most = if is_rehearsed { REHEARSED } else { MOST };
-        Work { done: Cell::new(0), most: (edition >= Edition::Fourth).then_some(most) }
+        Work { done: Cell::new(0), is_rehearsed, edition }
     }
 
     /// So far, in units of about a nanosecond.
@@ -75,6 +79,20 @@ impl Work {
         self.bytes(count.saturating_mul(PASSED + sought.len() / 16));
     }
 
+    /// Stored text is read as a float.
+    pub(crate) fn float(&self, text: &[u8]) {
+        if self.edition >= Edition::Seventh {
+            self.bytes(DIGIT * text.len());
+        }
+    }
+
+    /// So many pending entries were looked up, to be claimed or not.
+    pub(crate) fn claims(&self, count: usize) {
+        if self.edition >= Edition::Seventh {
+            self.bytes(CLAIM * count);
+        }
+    }
+
     pub(crate) fn removed(&self, count: usize) {
         self.bytes(count * REMOVED);
     }
@@ -105,12 +123,13 @@ impl Work {
 
     /// Whether the rest of a pipeline is left to another entry or read.
     pub fn is_enough(&self) -> bool {
-        self.done() > Work::ENOUGH && self.most.is_some()
+        self.done() > Work::ENOUGH && self.edition >= Edition::Fourth
     }
 
     /// Whether no more may be done. A rehearsal is void then; else its effects take less, and none is refused.
     pub fn is_spent(&self) -> bool {
-        self.most.is_some_and(|most| self.done() > most)
+        let most = if self.is_rehearsed { REHEARSED } else { MOST };
+        self.done() > most && self.edition >= Edition::Fourth
     }
 
     /// Refuses a command that has changed nothing so far, if no more may be done.

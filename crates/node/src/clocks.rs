@@ -11,8 +11,8 @@
 //! - coordinates no write where the latest wins (`quorum`): its stamps would beat all others, or none;
 //! - says so in its log, in INFO and in `/metrics`; and NODE LIST says so of it, at every node that sees it.
 //!
-//! That takes seconds, and one entry is enough: ahead, it expires every key and stamps a log with a time from which it
-//! never goes back; behind, it sets an expiry that has passed for the next leader. So a clock that [leaps](LEAP)
+//! That takes seconds, and one entry is enough: ahead, it expires every key and stamps a log with a time that only an
+//! operator undoes; behind, it sets an expiry that has passed for the next leader. So a clock that [leaps](LEAP)
 //! ahead or [steps](step) back is not followed until a majority shows the same: meanwhile the node counts on from where
 //! it was ([`Clocks::steady`]). A step ahead is followed: that is how a machine goes on that was paused.
 //!
@@ -28,7 +28,7 @@ use stdx::{Duration, Instant, Mutant, NodeId, Now, WallClock};
 use wire::wire_struct;
 
 /// A clock that jumps by more has leapt. Over quorums, what has expired is kept so long.
-const LEAP: Duration = Duration::from_secs(60);
+pub(crate) const LEAP: Duration = Duration::from_secs(60);
 
 /// What a node says of its clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -59,6 +59,7 @@ impl Node {
         let dues = dues.into_iter().filter(|_| group.raft.is_leading());
         let waits = dues.filter_map(|(due, pause)| {
             let (due, wall) = (due?, self.clocks.for_log(now, group.machine.time()));
+            let due = if is_left_over { 0 } else { due };
             let wait = Duration::from_millis(due.saturating_sub(wall.millis()));
             // Another's time may be left at any moment.
             let wait = if wall == now.wall { wait } else { wait.min(self.leaders_interval()) };
@@ -79,7 +80,7 @@ impl Node {
     pub(crate) fn expiry_passed(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let Some(group) = self.groups.get(&id) else { return };
         let dues = [group.machine.next_expiry(), group.machine.next_timeout()];
-        let wall = self.clocks.for_log(now, group.machine.time());
+        let wall = self.clocks.for_log(now, group.machine.time()).max(group.machine.time());
         let due = dues.iter().flatten().any(|at| *at <= wall.millis());
         if due && group.raft.is_leading() {
             self.tick(now, id, out);

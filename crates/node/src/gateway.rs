@@ -30,7 +30,7 @@
 //! | `keyspace`, `declare` | KEYSPACE, and how a declaration is carried through |
 //! | `nodes` | NODE |
 //! | `alter` | KEYSPACE DROP, KEYSPACE ALTER |
-//! | `moving` | KEYSPACE MOVE, KEYSPACE LEADER |
+//! | `moving` | KEYSPACE MOVE, LEADER and REWIND |
 //! | `reshard` | KEYSPACE SPLIT, KEYSPACE MERGE, KEYSPACE PLACE |
 //! | `show`, `explain` | KEYSPACE SHOW, KEYSPACE EXPLAIN |
 

@@ -244,7 +244,7 @@ impl Node {
         if group.is_quarantined() {
             return Err(None);
         }
-        let stamp = self.clocks.for_log(now, group.machine.time()).max(group.machine.time());
+        let stamp = self.clocks.for_log(now, group.machine.time());
         let rng = &mut self.rng;
         let mut propose = |mut body: Body| {
             if full {

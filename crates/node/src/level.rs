@@ -42,6 +42,7 @@
 //! | 23 | a `default` that is lost is dropped for a new one; declarations go around nodes that are down; |
 //! | | entries of the fifth edition |
 //! | 24 | entries of the sixth; a split that waits for a drop says so |
+//! | 25 | entries of the seventh; an operator sets a keyspace's time back |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -56,7 +57,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 24;
+pub const LEVEL: u16 = 25;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -66,7 +67,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         18 => Edition::Third,
         19..=22 => Edition::Fourth,
         23 => Edition::Fifth,
-        _ => Edition::Sixth,
+        24 => Edition::Sixth,
+        _ => Edition::Seventh,
     }
 }
 
@@ -210,6 +212,8 @@ pub(crate) const RENEW: u16 = 23;
 pub(crate) const CREATE_WITHOUT: u16 = 23;
 /// And a refusal that does not call a drop a declaration.
 pub(crate) const NAMES_DROP: u16 = 24;
+/// And a time that goes back.
+pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

@@ -1,9 +1,10 @@
 //! The replicated state of one group: a function of its log and nothing else.
 //!
 //! Invariants: two replicas that applied the same index are equal, and so are their snapshots byte for byte;
-//! `time` never goes back and is the highest stamp applied; nothing here reads another clock.
+//! `time` is the highest stamp applied, and goes back only by `rewind`; nothing here reads another clock.
 
-pub(crate) use replies::{BATCH_REPLIES, LONGEST_REPLY};
+pub(crate) use data::LONGEST_REPLY;
+pub(crate) use replies::BATCH_REPLIES;
 
 use crate::catalog::{Catalog, Change, Changed};
 use crate::group::Asker;
@@ -18,6 +19,7 @@ mod header;
 mod portion;
 mod rehearsal;
 mod replies;
+mod rewind;
 mod slices;
 mod waiters;
 
@@ -286,6 +288,9 @@ impl Machine {
             (State::Keyspace(keys), Operation::Unblock { asker, outcome }) => {
                 keys.waiters.unblock(*asker, outcome);
                 Outcome::Done(vec![Reply::ok()])
+            }
+            (State::Keyspace(keys), Operation::Rewind { to }) => {
+                Outcome::Done(vec![keys.rewind(&mut self.time, proposal.stamp.max(*to))])
             }
             (_, Operation::Leave { .. } | Operation::Tick) => Outcome::Done(vec![Reply::ok()]),
             (_, operation) => Outcome::Done(vec![misplaced(operation)]),

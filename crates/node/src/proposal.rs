@@ -37,6 +37,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Fourth => 0x42,
         Edition::Fifth => 0x43,
         Edition::Sixth => 0x44,
+        Edition::Seventh => 0x45,
     }
 }
 
@@ -269,6 +270,11 @@ pub enum Operation {
         /// Whether the gateway has heard that: nobody hands over a second time.
         begun: bool,
     },
+    /// The group's time goes back, if it is far ahead of both the leader's clock and the gateway's.
+    Rewind {
+        /// The gateway's.
+        to: WallClock,
+    },
 }
 
 impl Operation {
@@ -298,7 +304,7 @@ impl Operation {
             Operation::Batch(_) | Operation::BatchFull(_) | Operation::Modified(_) => true,
             Operation::Load(_) | Operation::Loaded => true,
             Operation::Export(export) => !export.is_of_a_view(),
-            Operation::Wait { .. } | Operation::Tally { .. } => true,
+            Operation::Wait { .. } | Operation::Tally { .. } | Operation::Rewind { .. } => true,
             Operation::Leave { .. } | Operation::Unblock { .. } | Operation::Lead { .. } => false,
             Operation::Survey { .. } | Operation::Names { .. } | Operation::Discard { .. } => false,
             Operation::Give { .. } | Operation::TakeIn { .. } | Operation::Forget { .. } => false,
@@ -351,6 +357,7 @@ wire_enum!(Operation, version 1 {
     39 => Discard { epoch, keys, last },
     40 => Tally { keyspace, beside, at },
     41 => Lead { node, begun },
+    42 => Rewind { to },
     60 => Wait { args, over },
     61 => Leave { over },
     62 => Unblock { asker, outcome },

@@ -21,20 +21,24 @@ pub enum Edition {
     /// Level 24: scripts pay for numbers that they read or write as text, and for chains of metatables; escapes in
     /// JSON and results of `struct.unpack` need room; a table's constructor stores no key twice.
     Sixth,
+    /// Level 25: a reply that would be too long is refused before anything is removed, or has fewer entries of streams;
+    /// SORT is bounded; XAUTOCLAIM and sums of floats pay for what they look at.
+    Seventh,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 6] = [
+    pub const ALL: [Edition; 7] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
         Edition::Fourth,
         Edition::Fifth,
         Edition::Sixth,
+        Edition::Seventh,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Sixth;
+    pub const NEWEST: Edition = Edition::Seventh;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

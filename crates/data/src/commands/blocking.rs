@@ -170,7 +170,7 @@ fn pop_list(db: &mut Writer<'_>, args: &Args, side: lists::Side) -> Result<Reply
     patience(args)?;
     for key in awaited(args) {
         if db.collection::<List>(key)?.is_some() {
-            let element = db.edit(key, |list| Ok((side.pop(list, 1).remove(0), true)))?;
+            let element = db.edit(key, |list| Ok((side.pop(list), true)))?;
             return Ok(Reply::Array(vec![Reply::bulk(key), element]));
         }
     }
@@ -215,7 +215,7 @@ fn pop_sorted(db: &mut Writer<'_>, args: &Args, end: sorted::End) -> Result<Repl
     patience(args)?;
     for key in awaited(args) {
         if db.collection::<SortedSet>(key)?.is_some() {
-            let popped = db.edit(key, |set| Ok((end.pop(set, 1), true)))?;
+            let popped = end.pop(db, (key, 1), |pair| pair)?;
             let member = popped.into_iter().flat_map(<[Reply; 2]>::from);
             return Ok(Reply::Array([Reply::bulk(key)].into_iter().chain(member).collect()));
         }

@@ -1,5 +1,6 @@
 //! Hashes: fields and values under one key.
 
+use super::answer::{Element, listed};
 use super::choose::Choice;
 use super::repeats::Room;
 use super::{integer, key, not_a_float, pairs, rows, scan};
@@ -98,6 +99,8 @@ fn hincrbyfloat(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     if number::float(by).ok_or_else(not_a_float)?.is_infinite() {
         return Err(Reply::err("ERR value is NaN or Infinity"));
     }
+    let hash: Option<&Hash> = db.collection(args.get(1))?;
+    db.work().float(hash.and_then(|hash| hash.get(args.get(2))).unwrap_or_default());
     db.edit(args.get(1), |hash: &mut Hash| {
         let was = hash.get(args.get(2)).unwrap_or(b"0");
         number::float(was).ok_or_else(|| Reply::err("ERR hash value is not a float"))?;
@@ -138,9 +141,13 @@ fn hlen(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 }
 
 /// What `show` makes of each field and value.
-fn all<R>(db: &View<'_>, args: &Args, show: impl Fn((&[u8], &[u8])) -> R) -> Result<Vec<R>, Reply> {
+fn all<R: Element>(
+    db: &View<'_>,
+    args: &Args,
+    show: impl Fn((&[u8], &[u8])) -> R,
+) -> Result<Vec<R>, Reply> {
     let hash: Option<&Hash> = db.collection(args.get(1))?;
-    Ok(hash.into_iter().flat_map(Hash::iter).map(show).collect())
+    listed(db, hash.into_iter().flat_map(Hash::iter).map(show))
 }
 
 fn hgetall(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {

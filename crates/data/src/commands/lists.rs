@@ -1,5 +1,6 @@
 //! Lists: elements in a row, cheap at both ends.
 
+use super::answer::{Answer, listed};
 use super::{at_least, counted, integer, key, keys_behind, rows, syntax};
 use crate::spec::{Group, Run, lookup, wrong_arity};
 use crate::value::List;
@@ -86,14 +87,33 @@ impl Side {
         list.remove(from, from + count, each);
     }
 
-    /// Takes up to `count` elements, the outermost first.
-    pub(super) fn pop(self, list: &mut List, count: usize) -> Vec<Reply> {
-        let mut popped = Vec::with_capacity(count.min(list.len()));
-        self.remove(list, count, |element| popped.push(Reply::bulk(element)));
-        if self == Side::Right {
-            popped.reverse();
-        }
+    /// Takes the outermost element.
+    pub(super) fn pop(self, list: &mut List) -> Reply {
+        let mut popped = Reply::Null;
+        self.remove(list, 1, |element| popped = Reply::bulk(element));
         popped
+    }
+
+    /// Takes up to `count` elements, the outermost first, if there is a list.
+    fn pop_many(
+        self,
+        db: &mut Writer<'_>,
+        key: &[u8],
+        count: usize,
+    ) -> Result<Option<Reply>, Reply> {
+        let Some(list) = db.collection::<List>(key)? else { return Ok(None) };
+        let (view, mut answer) = (db.view(), Answer::new(&db.view()));
+        answer.name(key);
+        let popped = match self {
+            Side::Left => answer.all(&view, list.iter(0).take(count).map(Reply::bulk))?,
+            Side::Right => {
+                answer.all(&view, list.iter_back(list.len()).take(count).map(Reply::bulk))?
+            }
+        };
+        db.change(key, |list| {
+            self.remove(list, count, |_| {});
+            Ok((Reply::Array(popped), count > 0))
+        })
     }
 }
 
@@ -131,16 +151,11 @@ fn pop(db: &mut Writer<'_>, args: &Args, side: Side) -> Result<Reply, Reply> {
         return Err(wrong_arity(lookup(args.name()).expect("it is this command's own row")));
     }
     if args.len() == 2 {
-        let popped = db.change(args.get(1), |list| {
-            let mut popped = Reply::Null;
-            side.remove(list, 1, |element| popped = Reply::bulk(element));
-            Ok((popped, true))
-        });
+        let popped = db.change(args.get(1), |list| Ok((side.pop(list), true)));
         return Ok(popped?.unwrap_or(Reply::Null));
     }
     let count = at_least(args, 2, 0, "value is out of range, must be positive")?;
-    let popped = db.change(args.get(1), |list| Ok((side.pop(list, count), count > 0)))?;
-    Ok(popped.map_or(Reply::NullArray, Reply::Array))
+    Ok(side.pop_many(db, args.get(1), count)?.unwrap_or(Reply::NullArray))
 }
 
 fn lpop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -157,9 +172,8 @@ pub(super) fn lmpop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let side = Side::parse(args, at)?;
     let count = super::count_behind(args, at + 1)?;
     for key in keys.map(|i| args.get(i)) {
-        if db.collection::<List>(key)?.is_some() {
-            let popped = db.edit(key, |list| Ok((side.pop(list, count), true)))?;
-            return Ok(Reply::Array(vec![Reply::bulk(key), Reply::Array(popped)]));
+        if let Some(popped) = side.pop_many(db, key, count)? {
+            return Ok(Reply::Array(vec![Reply::bulk(key), popped]));
         }
     }
     Ok(Reply::NullArray)
@@ -178,13 +192,13 @@ pub(super) fn move_between(
     if from == to {
         // In one step, so that a list of one element is not gone in between.
         return db.edit(from, |list| {
-            let element = sides.0.pop(list, 1).remove(0);
+            let element = sides.0.pop(list);
             let Reply::Bulk(bytes) = &element else { unreachable!("an element is a string") };
             sides.1.push(list, bytes);
             Ok((element, true))
         });
     }
-    let element = db.edit(from, |list| Ok((sides.0.pop(list, 1).remove(0), true)))?;
+    let element = db.edit(from, |list| Ok((sides.0.pop(list), true)))?;
     let Reply::Bulk(bytes) = &element else { unreachable!("an element is a string") };
     db.edit(to, |list| {
         sides.1.push(list, bytes);
@@ -230,7 +244,7 @@ fn lrange(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let (from, to) = (integer(args, 2)?, integer(args, 3)?);
     let Some(list) = db.collection::<List>(args.get(1))? else { return Ok(Reply::Array(vec![])) };
     let range = range(from, to, list.len());
-    Ok(Reply::Array(list.iter(range.start).take(range.len()).map(Reply::bulk).collect()))
+    listed(db, list.iter(range.start).take(range.len()).map(Reply::bulk)).map(Reply::Array)
 }
 
 fn lindex(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -366,12 +380,12 @@ fn lpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         None => Vec::new(),
         Some(list) if search.rank > 0 => {
             let found = list.iter(0).enumerate().take(most.0).filter_map(pick);
-            found.skip(skipped).take(most.1).map(Reply::int).collect()
+            listed(db, found.skip(skipped).take(most.1).map(Reply::int))?
         }
         Some(list) => {
             let found = list.iter_back(list.len()).enumerate().take(most.0).filter_map(pick);
             let last = list.len() - 1;
-            found.skip(skipped).take(most.1).map(|i| Reply::int(last - i)).collect()
+            listed(db, found.skip(skipped).take(most.1).map(|i| Reply::int(last - i)))?
         }
     };
     Ok(match search.count {

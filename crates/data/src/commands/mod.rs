@@ -1,5 +1,6 @@
 //! The commands, one file per family: its rows, then its functions.
 
+mod answer;
 mod bits;
 mod blocking;
 mod choose;
@@ -24,6 +25,7 @@ mod sorted;
 mod streams;
 mod strings;
 
+pub use answer::LONGEST_REPLY;
 pub use blocking::{awaited, lost, may_wait, offers, only, patience, settled, with_patience};
 
 use crate::number;

@@ -1,5 +1,6 @@
 //! Sets: members under one key.
 
+use super::answer::listed;
 use super::choose::{Choice, distinct};
 use super::{at_least, counted, key, keys_behind, rows, scan, syntax};
 use crate::spec::{Group, Run};
@@ -94,7 +95,7 @@ fn scard(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 
 fn smembers(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let set: Option<&Set> = db.collection(args.get(1))?;
-    Ok(Reply::Set(set.into_iter().flat_map(Set::iter).map(Reply::bulk).collect()))
+    listed(db, set.into_iter().flat_map(Set::iter).map(Reply::bulk)).map(Reply::Set)
 }
 
 fn smove(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -118,11 +119,12 @@ fn spop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     } else {
         None
     };
-    let seed = db.cx().seed;
+    let chosen = db.collection::<Set>(args.get(1))?.into_iter().flat_map(|set| {
+        let places = distinct(set.len(), wanted.unwrap_or(1), db.cx().seed);
+        places.into_iter().map(|at| Reply::bulk(set.members.get(at)[0]))
+    });
+    let members = listed(&db.view(), chosen)?;
     let popped = db.edit(args.get(1), |set: &mut Set| {
-        let chosen = distinct(set.len(), wanted.unwrap_or(1), seed);
-        let members: Vec<Reply> =
-            chosen.into_iter().map(|at| Reply::bulk(set.members.get(at)[0])).collect();
         if members.len() == set.len() {
             *set = Set::default();
         }
@@ -207,7 +209,7 @@ impl Together {
     fn answer(self, db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         let sets = args.iter().skip(1).map(|key| db.collection(key)).collect::<Result<Vec<_>, _>>();
         let members = self.members(&sets?, usize::MAX, db.work())?;
-        Ok(Reply::Set(members.into_iter().map(Reply::bulk).collect()))
+        listed(db, members.into_iter().map(Reply::bulk)).map(Reply::Set)
     }
 
     /// Puts the members under the first key, whatever was there.

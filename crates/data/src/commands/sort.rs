@@ -9,6 +9,7 @@ use crate::spec::{Group, Keys, Run};
 use crate::value::{Collection, Hash, Kind, List, Value};
 use crate::work::Work;
 use core::cmp::Ordering;
+use stdx::Edition;
 use wire::resp::{Args, Reply};
 
 rows! { Group::Generic, level 1;
@@ -101,6 +102,7 @@ struct Sorter<'a> {
     args: &'a Args,
     reach: Reach,
     max_value: usize,
+    edition: Edition,
     work: &'a Work,
     /// Whether entries may have to be loaded first, which nobody has done for keys that elements name.
     misses: bool,
@@ -139,9 +141,14 @@ impl<'a> Sorter<'a> {
 
     /// The sorted key's elements, as they come.
     fn elements(&self) -> Result<(Vec<&'a [u8]>, Option<&'a Collection>), Reply> {
+        /// Each takes some hundred bytes meanwhile, however short it is.
+        const MOST: usize = 1 << 23;
         let collection = match (self.get)(self.args.get(1)).map(|entry| &entry.value) {
             None => return Ok((Vec::new(), None)),
             Some(Value::String(_)) => return Err(wrong_type()),
+            Some(value) if value.len() > MOST && self.edition >= Edition::Seventh => {
+                return Err(Reply::err(format!("ERR SORT takes no more than {MOST} elements")));
+            }
             Some(Value::Collection(collection)) => &**collection,
         };
         let elements = match collection {
@@ -218,6 +225,7 @@ fn read(db: &crate::View<'_>, args: &Args, reach: Reach) -> Result<Reply, Reply>
         args,
         reach,
         max_value: db.max_value(),
+        edition: db.edition(),
         work: db.work(),
         misses: db.misses(),
         get: &|key| db.get(key),
@@ -234,6 +242,7 @@ fn store(db: &mut crate::Writer<'_>, args: &Args, reach: Reach) -> Result<Reply,
         args,
         reach,
         max_value: seen.max_value(),
+        edition: seen.view().edition(),
         work: seen.work(),
         misses: seen.misses(),
         get: &|key| seen.get(key),

@@ -3,6 +3,7 @@
 mod range;
 mod together;
 
+use super::answer::{Answer, Element};
 use super::choose::Choice;
 use super::{at_least, counted, key, keys_behind, not_a_float, rows, scan, syntax};
 use crate::number;
@@ -310,17 +311,26 @@ pub(super) enum End {
 }
 
 impl End {
-    /// Takes up to `count` members, the outermost first.
-    pub(super) fn pop(self, set: &mut SortedSet, count: usize) -> Vec<(Reply, Reply)> {
+    /// Takes up to `count` members, the outermost first. `show` gets each with its score.
+    pub(super) fn pop<T: Element>(
+        self,
+        db: &mut Writer<'_>,
+        (key, count): (&[u8], usize),
+        show: impl Fn((Reply, Reply)) -> T,
+    ) -> Result<Vec<T>, Reply> {
+        let Some(set) = db.collection::<SortedSet>(key)? else { return Ok(Vec::new()) };
         let (len, count) = (set.len(), count.min(set.len()));
-        if self == End::Min {
-            let popped = set.iter(0).take(count).map(pair).collect();
-            set.remove_range(0, count);
-            return popped;
-        }
-        let popped = set.iter_back(len).take(count).map(pair).collect();
-        set.remove_range(len - count, len);
-        popped
+        let (view, mut answer) = (db.view(), Answer::new(&db.view()));
+        answer.name(key);
+        let popped = match self {
+            End::Min => answer.all(&view, set.iter(0).take(count).map(pair).map(show))?,
+            End::Max => answer.all(&view, set.iter_back(len).take(count).map(pair).map(show))?,
+        };
+        let from = if self == End::Min { 0 } else { len - count };
+        db.edit(key, |set: &mut SortedSet| {
+            set.remove_range(from, from + count);
+            Ok((popped, count > 0))
+        })
     }
 }
 
@@ -331,11 +341,7 @@ fn pop(db: &mut Writer<'_>, args: &Args, end: End) -> Result<Reply, Reply> {
     let counts = args.len() == 3;
     let positive = "value is out of range, must be positive";
     let count = if counts { at_least(args, 2, 0, positive)? } else { 1 };
-    let popped = db.edit(args.get(1), |set| {
-        let popped = end.pop(set, count);
-        let any = !popped.is_empty();
-        Ok((popped, any))
-    })?;
+    let popped = end.pop(db, (args.get(1), count), |pair| pair)?;
     Ok(if counts {
         Reply::Pairs(popped)
     } else {
@@ -361,10 +367,9 @@ pub(super) fn zmpop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let count = super::count_behind(args, at + 1)?;
     for key in keys.map(|i| args.get(i)) {
         if db.collection::<SortedSet>(key)?.is_some() {
-            let popped = db.edit(key, |set| Ok((end.pop(set, count), true)))?;
             let popped =
-                popped.into_iter().map(|pair| Reply::Array(<[Reply; 2]>::from(pair).into()));
-            return Ok(Reply::Array(vec![Reply::bulk(key), Reply::Array(popped.collect())]));
+                end.pop(db, (key, count), |(member, score)| Reply::Array(vec![member, score]))?;
+            return Ok(Reply::Array(vec![Reply::bulk(key), Reply::Array(popped)]));
         }
     }
     Ok(Reply::NullArray)

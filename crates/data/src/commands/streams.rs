@@ -10,6 +10,7 @@ mod trim;
 
 pub(super) use read::{Reading, lost};
 
+use super::answer::listed;
 use super::{integer, key, rows, syntax};
 use crate::spec::{Group, Keys, Run, lookup, wrong_arity};
 use crate::value::stream::Fields;
@@ -184,9 +185,9 @@ fn range(db: &View<'_>, args: &Args, back: bool) -> Result<Reply, Reply> {
     };
     let entries: Vec<Reply> = if back {
         let all = stream.entries_back(to).take_while(|(id, _)| *id >= from);
-        all.take(most).map(shown).collect()
+        listed(db, all.take(most).map(shown))?
     } else {
-        stream.entries(from).take_while(|(id, _)| *id <= to).take(most).map(shown).collect()
+        listed(db, stream.entries(from).take_while(|(id, _)| *id <= to).take(most).map(shown))?
     };
     Ok(Reply::Array(entries))
 }

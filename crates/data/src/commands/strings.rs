@@ -109,6 +109,7 @@ fn incrbyfloat(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         Some(entry) => (entry.string()?.clone(), entry.expiry),
         None => (Bytes::from(&b"0"[..]), None),
     };
+    db.work().float(&was);
     for text in [&was[..], args.get(2)] {
         number::float(text).ok_or_else(not_a_float)?;
     }

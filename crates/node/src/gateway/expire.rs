@@ -115,12 +115,14 @@ impl Node {
         let mut sent =
             matches!(busy.what, What::Decide { .. } | What::Gone { .. } | What::Known { .. });
         let mut group = busy.parts.first().map_or(0, |part| part.group);
+        let mut is_waiting = false;
         for part in &busy.parts {
             let Some(op) = part.op.and_then(|number| self.forget(number)) else {
                 sent = true; // Answered: if it was a write, it was done.
                 continue;
             };
             sent |= op.sent;
+            is_waiting |= op.waits;
             group = op.group;
         }
         if self.config.planted.is(Mutant::ExpireSilently) {
@@ -138,24 +140,7 @@ impl Node {
             self.gateway.ready.push_back(id);
             return;
         }
-        let between = self.catalog().reshards().next().map(|(keyspace, _)| &keyspace.name);
-        let reason = match (&busy.what, between) {
-            (What::Epoch { .. }, Some(name)) => {
-                format!("keys of keyspace {name} are still on their way to another partition")
-            }
-            // A declaration asks others for keys that it would hide: one of them keeps it waiting.
-            (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
-            (What::Gone { name, .. }, _)
-                if self.catalog().get(name).is_some_and(|it| self.catalog().awaits_nodes(it)) =>
-            {
-                "too few nodes are left for a new default: add some".into()
-            }
-            (What::Gone { name, .. }, _) => format!(
-                "keyspace {name} is gone once a majority of each partition has closed it; if nodes are lost for \
-                 good, drop it WITHOUT them"
-            ),
-            _ => self.no_quorum(now, group),
-        };
+        let reason = self.why_late(now, &busy.what, group, is_waiting);
         let atomic = matches!(busy.what, What::Exec { .. });
         let lenient = self.config.planted.is(Mutant::NoQuorumOnTimeout);
         let any_write = !matches!(
@@ -172,6 +157,36 @@ impl Node {
             conn.failed(args, &self.gateway.counters.too_late(may_be_done, &reason));
         }
         self.gateway.ready.push_back(id);
+    }
+
+    /// What a request was missing; `is_waiting` if its group had it wait for an element.
+    fn why_late(&self, now: Now, what: &What, group: GroupId, is_waiting: bool) -> String {
+        let between = self.catalog().reshards().next().map(|(keyspace, _)| &keyspace.name);
+        match (what, between) {
+            (What::Epoch { .. }, Some(name)) => {
+                format!("keys of keyspace {name} are still on their way to another partition")
+            }
+            // A declaration asks others for keys that it would hide: one of them keeps it waiting.
+            (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
+            (What::Gone { name, .. }, _)
+                if self.catalog().get(name).is_some_and(|it| self.catalog().awaits_nodes(it)) =>
+            {
+                "too few nodes are left for a new default: add some".into()
+            }
+            (What::Gone { name, .. }, _) => format!(
+                "keyspace {name} is gone once a majority of each partition has closed it; if nodes are lost for \
+                 good, drop it WITHOUT them"
+            ),
+            _ if is_waiting
+                && self
+                    .groups
+                    .get(&group)
+                    .is_some_and(|it| it.machine.ahead_of(now.wall).is_some()) =>
+            {
+                "the time of the keyspace is ahead and stands still (KEYSPACE REWIND)".into()
+            }
+            _ => self.no_quorum(now, group),
+        }
     }
 
     /// A partition that a declaration asks and that has no quorum, as far as this node hears.

@@ -13,7 +13,7 @@ use stdx::{Instant, Now};
 use wire::resp::{Args, Reply};
 
 impl Node {
-    /// KEYSPACE CREATE | ALTER | DROP | MOVE | LEADER | SPLIT | MERGE | PLACE | TOP | LIST | SHOW | EXPLAIN.
+    /// KEYSPACE CREATE | ALTER | DROP | MOVE | LEADER | REWIND | SPLIT | MERGE | PLACE | TOP | LIST | SHOW | EXPLAIN.
     pub(crate) fn keyspace(
         &mut self,
         now: Now,
@@ -35,6 +35,9 @@ impl Node {
         }
         if args.is(1, "leader") && args.is(3, "to") && args.len() == 5 {
             return self.choose_leader(now, id, args, out);
+        }
+        if args.is(1, "rewind") && args.len() == 3 {
+            return self.rewind_keyspace(now, id, args, out);
         }
         if args.is(1, "drop") && (args.len() == 3 || args.is(3, "without") && args.len() > 4) {
             return self.drop_keyspace(now, id, args, out);
@@ -58,7 +61,7 @@ impl Node {
                 "ERR usage: {} CREATE name [clause ...] | ALTER name clause ... [DRYRUN] | \
                  DROP name [WITHOUT node[,node ...]] | \
                  MOVE name TO node[,node ...] [DRYRUN] | MOVE name CANCEL | SPLIT name AT key | MERGE name AT key | \
-                 PLACE name prefix=partition | LEADER name TO node | TOP | LIST | SHOW name | \
+                 PLACE name prefix=partition | LEADER name TO node | REWIND name | TOP | LIST | SHOW name | \
                  EXPLAIN name [node,node|node ...]",
                 spec.name.to_uppercase()
             )));

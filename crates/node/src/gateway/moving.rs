@@ -1,10 +1,11 @@
-//! KEYSPACE MOVE: what it would do, whether the keyspace would survive it, and having it done. KEYSPACE LEADER.
+//! KEYSPACE MOVE: what it would do, whether the keyspace would survive it, and having it done. KEYSPACE LEADER
+//! and REWIND, which each partition's leader does by itself.
 
 use super::What;
 use super::keyspace::text;
 use super::spread::Merge;
 use crate::api::ConnId;
-use crate::catalog::{CATALOG_GROUP, Change, Partition, Planned};
+use crate::catalog::{CATALOG_GROUP, Change, Keyspace, Partition, Planned};
 use crate::proposal::Operation;
 use crate::state::Node;
 use protocol::Effects;
@@ -49,13 +50,7 @@ impl Node {
         let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::LEADER)), out)? else {
             return Ok(());
         };
-        let named = self.catalog().named(&name).filter(|(keyspace, _)| keyspace.active);
-        let (keyspace, one) = named.ok_or(Reply::err(format!("ERR no such keyspace: {name}")))?;
-        if crate::quorum::is_leaderless(keyspace.contract.replication) {
-            return Err(Reply::err(format!(
-                "ERR keyspace {name} is over quorums: nobody leads it"
-            )));
-        }
+        let (keyspace, partitions) = self.with_leaders(&name)?;
         let refuse = |why: &str, it: &Partition| {
             Err(Reply::err(format!("ERR node {node} {why} of {}", it.name)))
         };
@@ -64,11 +59,47 @@ impl Node {
             Some(replica) if keyspace.contract.is_witness(replica) => refuse("is the witness", it),
             Some(_) => Ok((it.group, Vec::new(), Operation::Lead { node, begun: false })),
         };
-        let partitions = one.map_or(&keyspace.partitions[..], core::slice::from_ref);
         let parts = partitions.iter().map(part).collect::<Result<_, _>>()?;
         self.wait(now, id, What::Spread(Merge::Led, None), vec![args]);
         self.send_parts(now, id, false, parts, out);
         Ok(())
+    }
+
+    /// REWIND name: of one partition, or of all, each by itself.
+    pub(super) fn rewind_keyspace(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        args: Args,
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
+        let Some(args) = self.when_fresh(now, id, (args, Some(crate::level::REWIND)), out)? else {
+            return Ok(());
+        };
+        let (keyspace, partitions) = self.with_leaders(&text(args.get(2)))?;
+        if !self.clocks.is_trusted() {
+            return Err(Reply::err("TRYAGAIN no majority has confirmed the clock of this node"));
+        }
+        if keyspace.reshard.is_some() {
+            return Err(Reply::err("TRYAGAIN keys are changing hands, and take their time along"));
+        }
+        let part = |it: &Partition| (it.group, Vec::new(), Operation::Rewind { to: now.wall });
+        let parts = partitions.iter().map(part).collect();
+        self.wait(now, id, What::Spread(Merge::Led, None), vec![args]);
+        self.send_parts(now, id, true, parts, out);
+        Ok(())
+    }
+
+    /// The keyspace under Raft that a name stands for, and which of its partitions.
+    fn with_leaders(&self, name: &str) -> Result<(&Keyspace, &[Partition]), Reply> {
+        let named = self.catalog().named(name).filter(|(keyspace, _)| keyspace.active);
+        let (keyspace, one) = named.ok_or(Reply::err(format!("ERR no such keyspace: {name}")))?;
+        if crate::quorum::is_leaderless(keyspace.contract.replication) {
+            return Err(Reply::err(format!(
+                "ERR keyspace {name} is over quorums: nobody leads it"
+            )));
+        }
+        Ok((keyspace, one.map_or(&keyspace.partitions[..], core::slice::from_ref)))
     }
 
     /// The answer to DRYRUN.

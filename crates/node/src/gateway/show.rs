@@ -121,10 +121,12 @@ impl Node {
             let (heard, of, needs) = group.quorum(now);
             rows.push(("term".into(), Reply::int(group.raft.term())));
             rows.push(("applied".into(), Reply::int(group.machine.applied())));
-            let ahead = group.machine.time().millis().saturating_sub(now.wall.millis()) / 1000;
-            rows.extend(
-                (ahead > 60).then(|| row("time", format!("{ahead} s ahead: it stands still"))),
-            );
+            if let Some(ahead) = group.machine.ahead_of(now.wall).map(|it| it.as_secs()) {
+                rows.push(row(
+                    "time",
+                    format!("{ahead} s ahead: it stands still (KEYSPACE REWIND)"),
+                ));
+            }
             rows.push(match group.hears_leader(now) {
                 true => row("heard", "its leader"),
                 false => row("heard", format!("{heard} of {of}, needs {needs}")),

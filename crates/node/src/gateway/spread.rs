@@ -32,7 +32,7 @@ pub(crate) enum Merge {
     Place,
     /// FLUSHDB, FLUSHALL: OK if all are.
     AllOk,
-    /// KEYSPACE LEADER: as well; else how many are.
+    /// KEYSPACE LEADER and REWIND: as well; else how many are.
     Led,
     /// KEYS: all that are found.
     Join,

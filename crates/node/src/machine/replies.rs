@@ -1,13 +1,11 @@
 //! The replies to a request: how many go together, and what is remembered of them.
 
 use crate::proposal::Outcome;
-use data::Db;
+use data::{Db, LONGEST_REPLY};
 use wire::resp::Reply;
 
 /// A batch ends once its replies have more bytes than this.
 pub(crate) const BATCH_REPLIES: usize = 4 << 20;
-/// One reply may have this many bytes more than the longest value: it fits a frame between nodes.
-pub(crate) const LONGEST_REPLY: usize = 32 << 20;
 
 /// The replies of one batch. It ends early, on every replica at the same command, once they are long: the
 /// gateway sends the rest again, so that no answer outgrows a frame between nodes or a client's buffer.

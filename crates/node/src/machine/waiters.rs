@@ -142,6 +142,14 @@ impl Waiters {
         }
     }
 
+    /// The group's time goes back by so many milliseconds: each has as long to wait as before.
+    pub(super) fn rewind(&mut self, by: u64) {
+        for (until, place) in self.by_time.clone() {
+            let waiter = self.leave(place).expect("it waits");
+            self.join(place, Waiter { until: Some(until.saturating_sub(by)), ..waiter });
+        }
+    }
+
     /// When the next one's time is over.
     pub(crate) fn next_timeout(&self) -> Option<u64> {
         self.by_time.first().map(|(until, _)| *until)

@@ -122,9 +122,16 @@ fn a_strict_command_is_no_longer() {
 
 #[test]
 fn each_level_writes_the_edition_that_its_nodes_read() {
-    for (level, mark) in
-        [(16, 0), (17, 0x40), (18, 0x41), (19, 0x42), (22, 0x42), (23, 0x43), (24, 0x44)]
-    {
+    for (level, mark) in [
+        (16, 0),
+        (17, 0x40),
+        (18, 0x41),
+        (19, 0x42),
+        (22, 0x42),
+        (23, 0x43),
+        (24, 0x44),
+        (25, 0x45),
+    ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };
         assert_eq!(one.limits(), mark << 56 | 3, "logs have it so");

@@ -80,6 +80,7 @@ fn operations() -> Vec<(&'static str, Operation)> {
     .chain(cuts())
     .chain(waits())
     .chain(around_the_silent())
+    .chain([("rewind", Operation::Rewind { to: WallClock(7) })])
     .collect()
 }
 

@@ -224,3 +224,50 @@ fn a_leap_of_all_clocks_is_followed_and_told_of_once_it_is_taken_back() {
     let status = cluster.world.core(leader).unwrap().status(cluster.world.clock(leader));
     assert_eq!(status.time_ahead.as_secs() / 3600, 23);
 }
+
+/// All clocks were a day ahead while `meanwhile` was said.
+fn after_a_leap(before: &[String], meanwhile: &str) -> Cluster {
+    let mut cluster = Cluster::with_expiries();
+    for line in before {
+        assert!(!cluster.ask(NodeId(1), line).starts_with('-'), "{line}");
+    }
+    cluster.jump_all(DAY);
+    assert_eq!(cluster.ask(NodeId(1), meanwhile), "+OK");
+    cluster.jump_all(-DAY);
+    cluster
+}
+
+#[test]
+fn a_time_that_is_rewound_goes_on_and_nothing_comes_back_or_goes_sooner() {
+    for contract in ["PARTITIONS 2", "TABLE disk"] {
+        let create = format!("KEYSPACE CREATE t {contract}");
+        let before = [&create, "SET t:{a}brief v EX 600", "SET t:{a}long v EX 100000"];
+        let mut cluster = after_a_leap(&before.map(String::from), "SET t:{a}late v EX 600");
+        assert_eq!(cluster.ask(NodeId(2), "KEYSPACE REWIND t"), "+OK");
+        for _ in 0..2 {
+            assert_eq!(cluster.ask(NodeId(3), "SET t:{a}lock v NX EX 1"), "+OK");
+            assert_eq!(cluster.ask(NodeId(3), "BLPOP t:{a}queue 2"), "*-1");
+            let hours = ["brief", "lock", "long", "late"].map(|key| {
+                let ttl = cluster.ask(NodeId(1), &format!("TTL t:{{a}}{key}"));
+                ttl[1..].parse::<u64>().ok().map(|seconds| seconds / 3600)
+            });
+            assert_eq!(hours, [None, None, Some(27), Some(24)]);
+            cluster.world.apply(&Fault::PowerOff);
+            Vec::from_iter(cluster.world.ids())
+                .into_iter()
+                .for_each(|it| cluster.world.restart(it));
+            cluster.pass(Duration::from_secs(5));
+        }
+    }
+}
+
+#[test]
+fn who_waits_in_vain_hears_why_and_a_wrong_clock_rewinds_nothing() {
+    let mut cluster = after_a_leap(&[], "SET a 1");
+    let leader = cluster.leader();
+    assert!(cluster.ask(leader, "BLPOP queue 1").ends_with("stands still (KEYSPACE REWIND)"));
+    assert!(cluster.ask(leader, "KEYSPACE REWIND last").contains("over quorums"));
+    cluster.world.apply(&Fault::ClockJump(leader, -DAY));
+    cluster.pass(Duration::from_secs(10));
+    assert!(cluster.ask(leader, "KEYSPACE REWIND default").starts_with("-TRYAGAIN no majority"));
+}

@@ -1,6 +1,7 @@
 //! Members between two bounds: ranks, scores, or members of one score in the order of their bytes.
 
 use super::{pair, store, syntax};
+use crate::commands::answer::listed;
 use crate::commands::{integer, lists};
 use crate::value::SortedSet;
 use crate::view::{View, Writer};
@@ -167,9 +168,9 @@ impl Query<'_> {
         let set = db.collection(key)?;
         let members = set.map_or(Vec::new(), |set| self.members(set)).into_iter();
         Ok(if self.with_scores {
-            Reply::Pairs(members.map(pair).collect())
+            Reply::Pairs(listed(db, members.map(pair))?)
         } else {
-            Reply::Array(members.map(|(member, _)| Reply::bulk(member)).collect())
+            Reply::Array(listed(db, members.map(|(member, _)| Reply::bulk(member)))?)
         })
     }
 }

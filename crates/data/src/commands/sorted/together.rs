@@ -2,6 +2,7 @@
 
 use super::store;
 use super::{at_least, pair, syntax};
+use crate::commands::answer::listed;
 use crate::commands::integer;
 use crate::entry::{Entry, wrong_type};
 use crate::value::{Collection, SortedSet, Value};
@@ -214,9 +215,9 @@ fn answer(db: &View<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
     let query = Query::parse(args, (what, 1, false), |key| db.get(key))?;
     let result = query.result(args, |key| db.get(key), db.work())?;
     Ok(if query.with_scores {
-        Reply::Pairs(result.iter(0).map(pair).collect())
+        Reply::Pairs(listed(db, result.iter(0).map(pair))?)
     } else {
-        Reply::Array(result.iter(0).map(|(member, _)| Reply::bulk(member)).collect())
+        Reply::Array(listed(db, result.iter(0).map(|(member, _)| Reply::bulk(member)))?)
     })
 }
 

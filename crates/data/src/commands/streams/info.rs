@@ -3,6 +3,7 @@
 use super::groups::{help, known, no_group, unknown};
 use super::trim::TOGETHER;
 use super::{Stream, bulk, shown};
+use crate::commands::answer::listed;
 use crate::commands::integer;
 use crate::value::{Id, Progress};
 use crate::view::View;
@@ -42,7 +43,7 @@ pub(super) fn xinfo(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
             Ok(Reply::Array(groups.map(|(name, group)| brief(stream, &name, &group)).collect()))
         }
         () if args.is(1, "consumers") => consumers(db, stream, args),
-        () => about(stream, args),
+        () => about(db, stream, args),
     }
 }
 
@@ -72,7 +73,7 @@ fn consumers(db: &View<'_>, stream: &Stream, args: &Args) -> Result<Reply, Reply
     Ok(Reply::Array(all.collect()))
 }
 
-fn about(stream: &Stream, args: &Args) -> Result<Reply, Reply> {
+fn about(db: &View<'_>, stream: &Stream, args: &Args) -> Result<Reply, Reply> {
     let full = args.len() > 3;
     let counts = args.len() == 6 && args.is(4, "count");
     if full && (!args.is(3, "full") || args.len() != 4 && !counts) {
@@ -98,7 +99,7 @@ fn about(stream: &Stream, args: &Args) -> Result<Reply, Reply> {
     };
     let mut add = |name: &str, value| all.push((Reply::bulk(name), value));
     if full {
-        add("entries", Reply::Array(stream.entries(first).take(most).map(shown).collect()));
+        add("entries", Reply::Array(listed(db, stream.entries(first).take(most).map(shown))?));
         let groups = stream.groups().into_iter();
         let groups = groups.map(|(name, group)| whole(stream, &name, &group, most));
         add("groups", Reply::Array(groups.collect()));

@@ -2,6 +2,7 @@
 
 use super::groups::edit_for;
 use super::{Stream, bulk, ids, shown};
+use crate::commands::answer::{Answer, listed};
 use crate::commands::repeats::seldom;
 use crate::commands::{at_least, integer, syntax};
 use crate::value::{Id, Pending};
@@ -117,7 +118,7 @@ struct Claim<'a> {
     keeps: bool,
 }
 
-/// What became of an entry that was to be claimed.
+/// What becomes of an entry that is to be claimed.
 enum Claimed {
     Given(Reply),
     /// It was deleted, so nobody has to acknowledge it.
@@ -137,19 +138,20 @@ impl Claim<'_> {
         seldom("an entry", ids.iter())
     }
 
-    fn of(&self, stream: &mut Stream, id: Id) -> Claimed {
+    /// What would become of an entry.
+    fn judge(&self, stream: &Stream, id: Id) -> Claimed {
+        let entry = stream.entries(id).next().filter(|(found, _)| *found == id);
+        match (entry, stream.pends(self.group, id)) {
+            (None, Some(_)) => Claimed::Gone,
+            (None, None) => Claimed::Not,
+            (_, None) if !self.force => Claimed::Not,
+            (_, Some(it)) if self.now_ms.saturating_sub(it.time) < self.idle => Claimed::Not,
+            (Some(entry), _) => Claimed::Given(if self.only_ids { bulk(id) } else { shown(entry) }),
+        }
+    }
+
+    fn give(&self, stream: &mut Stream, id: Id) {
         let before = stream.pends(self.group, id);
-        if !stream.contains(id) {
-            let was = stream.acknowledge(self.group, id);
-            return if was { Claimed::Gone } else { Claimed::Not };
-        }
-        match &before {
-            None if !self.force => return Claimed::Not,
-            Some(before) if self.now_ms.saturating_sub(before.time) < self.idle => {
-                return Claimed::Not;
-            }
-            _ => {}
-        }
         let again = u64::from(!self.only_ids);
         let count = before.map_or(1, |before| before.count).saturating_add(again);
         let count = self.count.unwrap_or(count);
@@ -158,8 +160,6 @@ impl Claim<'_> {
             let pending = Pending { time: self.time, count, consumer: self.consumer.into() };
             stream.give(self.group, id, &pending);
         }
-        let entry = stream.entries(id).next().filter(|_| !self.only_ids);
-        Claimed::Given(entry.map_or_else(|| bulk(id), shown))
     }
 }
 
@@ -225,7 +225,25 @@ pub(super) fn xclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         }
         i += 1;
     }
-    edit_for(db, args.get(1), (claim.group, claim.consumer), |stream| {
+    claim_named(db, args.get(1), &claim, &ids, last)
+}
+
+/// Claims all of `ids` or none, and moves the group on to `last`.
+fn claim_named(
+    db: &mut Writer<'_>,
+    key: &[u8],
+    claim: &Claim<'_>,
+    ids: &[Id],
+    last: Id,
+) -> Result<Reply, Reply> {
+    let stream = db.collection::<Stream>(key)?.expect("it has the group");
+    let given = ids.iter().filter_map(|id| match claim.judge(stream, *id) {
+        Claimed::Given(reply) => Some(reply),
+        Claimed::Gone | Claimed::Not => None,
+    });
+    // Only to weigh them: one that is named twice may not be idle the second time.
+    listed(&db.view(), given)?;
+    edit_for(db, key, (claim.group, claim.consumer), |stream| {
         let mut group = stream.group(claim.group).expect("looked up before");
         let mut changed = last > group.last;
         if changed {
@@ -234,9 +252,12 @@ pub(super) fn xclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         }
         let mut given = Vec::new();
         for id in ids {
-            match claim.of(stream, id) {
-                Claimed::Given(reply) => given.push(reply),
-                Claimed::Gone => changed = true,
+            match claim.judge(stream, *id) {
+                Claimed::Given(reply) => {
+                    claim.give(stream, *id);
+                    given.push(reply);
+                }
+                Claimed::Gone => changed |= stream.acknowledge(claim.group, *id),
                 Claimed::Not => {}
             }
         }
@@ -278,7 +299,8 @@ pub(super) fn xautoclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         now_ms,
         keeps: db.planted().is(Mutant::ClaimKeepsOwner),
     };
-    edit_for(db, args.get(1), (claim.group, claim.consumer), |stream| {
+    let (mut answer, mut judged) = (Answer::new(&db.view()), 0);
+    let reply = edit_for(db, args.get(1), (claim.group, claim.consumer), |stream| {
         let (mut given, mut gone) = (Vec::new(), Vec::new());
         let most = count.saturating_mul(LOOKED_AT).saturating_add(1);
         let looked: Vec<Id> =
@@ -287,9 +309,17 @@ pub(super) fn xautoclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
             if given.len() + gone.len() == count || nth + 1 == most {
                 return ControlFlow::Break(*id);
             }
-            match claim.of(stream, *id) {
-                Claimed::Given(reply) => given.push(reply),
-                Claimed::Gone => gone.push(bulk(*id)),
+            judged += 1;
+            match claim.judge(stream, *id) {
+                Claimed::Given(reply) if answer.takes(&reply) => {
+                    claim.give(stream, *id);
+                    given.push(reply);
+                }
+                Claimed::Gone if answer.takes(&bulk(*id)) => {
+                    stream.acknowledge(claim.group, *id);
+                    gone.push(bulk(*id));
+                }
+                Claimed::Given(_) | Claimed::Gone => return ControlFlow::Break(*id),
                 Claimed::Not => {}
             }
             ControlFlow::Continue(())
@@ -297,5 +327,7 @@ pub(super) fn xautoclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         let changed = !given.is_empty() || !gone.is_empty();
         let next = next.break_value().unwrap_or_default();
         Ok((Reply::Array(vec![bulk(next), Reply::Array(given), Reply::Array(gone)]), changed))
-    })
+    });
+    db.work().claims(judged);
+    reply
 }

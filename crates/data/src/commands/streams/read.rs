@@ -2,6 +2,7 @@
 
 use super::groups::{edit_for, short};
 use super::{Stream, bulk, ids, shown};
+use crate::commands::answer::Answer;
 use crate::commands::repeats::{Room, seldom};
 use crate::commands::{integer, syntax};
 use crate::spec::{keys, lookup};
@@ -184,7 +185,7 @@ pub(in crate::commands) fn lost(args: &Args, stream: Option<&Stream>) -> Option<
     }
 }
 
-fn answer(found: Vec<(Reply, Reply)>) -> Reply {
+fn reply(found: Vec<(Reply, Reply)>) -> Reply {
     if found.is_empty() { Reply::NullArray } else { Reply::Named(found) }
 }
 
@@ -200,21 +201,22 @@ fn room_for_entries(db: &View<'_>) -> Room {
 pub(super) fn xread(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let reading = Reading::parse(args)?;
     let (mut found, mut room) = (Vec::new(), room_for_entries(db));
+    let mut answer = Answer::new(db);
     for (i, one) in (reading.first..).zip(reading.each(args)) {
         // That it is of another type is said before anything about what is wanted of it.
         let stream = db.collection::<Stream>(args.get(i))?;
         let (key, wish) = one?;
         let (Some(stream), Wish::Behind(id)) = (stream, wish) else { continue };
-        let Some(from) = id.next() else { continue };
-        let entries = stream.entries(from);
-        let entries: Vec<Reply> =
-            entries.take(reading.count.unwrap_or(usize::MAX)).map(shown).collect();
+        let Some(from) = id.next().filter(|_| !answer.is_closed()) else { continue };
+        answer.name(key);
+        let entries = stream.entries(from).take(reading.count.unwrap_or(usize::MAX));
+        let entries: Vec<Reply> = entries.map(shown).take_while(|it| answer.takes(it)).collect();
         room.take(entries.iter().map(Reply::weight))?;
         if !entries.is_empty() {
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
     }
-    Ok(answer(found))
+    Ok(reply(found))
 }
 
 /// A consumer of a group, at a stream.
@@ -223,6 +225,7 @@ struct Consumer<'a> {
     group: &'a [u8],
     name: &'a [u8],
     now_ms: u64,
+    answer: &'a mut Answer,
 }
 
 impl Consumer<'_> {
@@ -233,25 +236,28 @@ impl Consumer<'_> {
         let owned: Vec<Id> = owned.take(most).collect();
         let again = |id: &Id| {
             let entry = self.stream.entries(*id).next().filter(|(found, _)| found == id);
-            let Some(entry) = entry else {
-                return Reply::Array(vec![bulk(*id), Reply::NullArray]); // It was deleted since.
-            };
-            let reply = shown(entry);
-            if let Some(before) = self.stream.pends(self.group, *id) {
+            let is_there = entry.is_some();
+            let reply =
+                entry.map_or_else(|| Reply::Array(vec![bulk(*id), Reply::NullArray]), shown);
+            if !self.answer.takes(&reply) {
+                return None;
+            }
+            if is_there && let Some(before) = self.stream.pends(self.group, *id) {
                 let count = before.count.saturating_add(1);
                 let pending = Pending { time: self.now_ms, count, ..before };
                 self.stream.give(self.group, *id, &pending);
             }
-            reply
+            Some(reply)
         };
-        owned.iter().map(again).collect()
+        owned.iter().map_while(again).collect()
     }
 
     /// What no consumer of the group has had.
     fn take(&mut self, mut group: Progress, most: usize, acknowledges: bool) -> Vec<Reply> {
         let Some(from) = group.last.next() else { return Vec::new() };
-        let new = self.stream.entries(from).take(most);
-        let (ids, replies): (Vec<Id>, Vec<Reply>) = new.map(|(id, f)| (id, shown((id, f)))).unzip();
+        let new = self.stream.entries(from).take(most).map(|it| (it.0, shown(it)));
+        let (ids, replies): (Vec<Id>, Vec<Reply>) =
+            new.take_while(|(_, it)| self.answer.takes(it)).unzip();
         for id in ids {
             self.stream.advance(self.group, &mut group, id);
             if acknowledges {
@@ -281,6 +287,7 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
     }
     let (now_ms, most) = (db.cx().now_ms, reading.count.unwrap_or(usize::MAX));
     let (mut found, mut left) = (Vec::new(), room_for_entries(&db.view()));
+    let mut answer = Answer::new(&db.view());
     for one in reading.each(args) {
         let (key, wish) = one?;
         let stream = db.collection::<Stream>(key)?;
@@ -291,18 +298,21 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         let entries = edit_for(db, key, (group, name), |stream| {
             stream.see(group, name, now_ms);
             let state = stream.group(group).unwrap_or_default();
-            let mut consumer = Consumer { stream, group, name, now_ms };
+            let mut consumer = Consumer { stream, group, name, now_ms, answer: answer.name(key) };
             let entries = match wish {
                 Wish::Behind(id) => consumer.history(id, most),
                 _ => consumer.take(state, most.min(room), !reading.unacknowledged),
             };
             Ok((entries, true))
         })?;
+        if entries.is_empty() && answer.is_closed() {
+            break; // An empty list would say that nothing is pending.
+        }
         let is_full = left.take(entries.iter().map(Reply::weight)).is_err();
         found.push((Reply::bulk(key), Reply::Array(entries)));
         if is_full {
             break; // No error: it has changed something.
         }
     }
-    Ok(answer(found))
+    Ok(reply(found))
 }

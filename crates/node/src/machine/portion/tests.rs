@@ -177,3 +177,22 @@ fn what_is_watched_counts_beside_a_light_command() {
     let draws = pipeline(40_000, |_| "RANDOMKEY".into());
     assert!(pair.far.portion_of_read(&draws, 0).items < 40_000, "and what goes by position");
 }
+
+#[test]
+fn time_goes_back_only_when_all_that_was_due_is_gone_and_no_further_than_two_clocks_say() {
+    let mut pair = Pair::new(40, true);
+    let (hour, second) = (WallClock::from_millis(3_600_000), WallClock::from_millis(1_000));
+    pair.now = hour;
+    pair.apply(Operation::Tick);
+    pair.now = WallClock(0);
+    assert!(pair.apply(Operation::Rewind { to: second })[0].is_error());
+    (0..4).for_each(|_| _ = pair.apply(Operation::Tick));
+    let near = WallClock(hour.0 - second.0);
+    for (now, to, then) in
+        [(second, near, hour), (near, second, hour), (WallClock(0), second, second)]
+    {
+        pair.now = now;
+        assert_eq!(pair.apply(Operation::Rewind { to }), [Reply::ok()]);
+        assert_eq!(pair.far.time(), then);
+    }
+}
