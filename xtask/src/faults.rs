@@ -55,7 +55,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
     let mut page = format!(
         "# Faults on the real binary, {date} at {commit}\n\n\
          `cargo xtask faults {seconds}`: three nodes as processes, 6 clients with one command each on 3 keys (half \
-         GET, half SET), for {seconds} s per fault. A gap is more than 100 ms between two answers to any client. \
+         GET, half GETSET), for {seconds} s per fault. A gap is more than 100 ms between two answers to any client. \
          Each name leads to a plot of the answers over time.\n\n\
          | fault | {} | verdict |\n|{}\n",
         FIGURES.join(" | "),
@@ -84,7 +84,8 @@ fn one(binary: &Path, pages: &Path, fault: &str, seconds: u64) -> Result<(String
     let history = std::env::temp_dir().join(format!("atoll-{fault}-{}.jsonl", std::process::id()));
     println!("{fault} ...");
     let bench = Command::new(binary)
-        .args(["bench", "--nemesis", fault, "--seconds", &seconds.to_string(), "--history"])
+        .args(["bench", "--nemesis", fault, "--seconds", &seconds.to_string()])
+        .args(["--mix", "swaps", "--history"])
         .arg(&history)
         .arg("--html")
         .arg(pages.join(format!("{fault}.html")))

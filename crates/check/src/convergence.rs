@@ -5,7 +5,9 @@
 //! equal. Who records a history gives the store its time before the last reads; the reason says how much it was.
 //! A key with a write of unknown outcome is never quiet: agreement is agreement, but differing reads are no failure.
 
+use crate::kv::{Command, Reply};
 use crate::names::Table;
+use crate::order::changes_nothing;
 use crate::staleness::is_read;
 use crate::txn::{Fate, KeyId, Op, Transactions, ValueId};
 use crate::{Budget, Judgement, Level, Witness};
@@ -42,8 +44,13 @@ pub fn judge(history: &Transactions, budget: &mut Budget) -> Judgement {
     }
     let (mut compared, mut open) = (false, None);
     for (key, reads) in by_key {
-        let first = reads[0];
-        let other = reads.iter().find(|other| shown(history, **other) != shown(history, first));
+        // All are held against one that shows most.
+        let first =
+            reads.iter().copied().find(|it| shown(history, *it).is_some()).unwrap_or(reads[0]);
+        let other = reads.iter().find(|other| match shown(history, **other) {
+            None => is_there(history, **other) != is_there(history, first),
+            value => value != shown(history, first),
+        });
         match other {
             Some(other) if !quiet[key.0 as usize].open => {
                 let last = quiet[key.0 as usize].last;
@@ -65,11 +72,17 @@ pub fn judge(history: &Transactions, budget: &mut Budget) -> Judgement {
     }
 }
 
+fn writes(history: &Transactions, op: &Op) -> bool {
+    let Op::Redis { command, .. } = op else { return !is_read(history, op) };
+    let (command, reply) = &history.redis[*command as usize];
+    !changes_nothing(command, reply.as_ref())
+}
+
 fn quiet(history: &Transactions) -> Vec<Quiet> {
     let mut quiet = vec![Quiet::default(); history.keys.len()];
     for (number, txn) in history.txns.iter().enumerate() {
         let happened = txn.may_have_happened();
-        for op in history.ops(number).iter().filter(|op| happened && !is_read(history, op)) {
+        for op in history.ops(number).iter().filter(|op| happened && writes(history, op)) {
             let of = &mut quiet[op.key().0 as usize];
             if txn.fate == Fate::Unknown {
                 of.open = true;
@@ -93,15 +106,30 @@ fn last_reads(history: &Transactions, quiet: &[Quiet]) -> BTreeMap<(KeyId, u64),
         for (place, op) in history.ops(number).iter().enumerate() {
             let of = &quiet[op.key().0 as usize];
             let late = of.last.is_none_or(|(end, _)| end < txn.invoked);
-            if late && shown(history, (number, place)).is_some() {
+            if late && is_there(history, (number, place)).is_some() {
                 let key = (op.key(), txn.process);
-                if last.insert(key, (number, place)).is_none() {
+                let at = (number, place);
+                // EXISTS says less than the read before it, unless it says otherwise.
+                let agrees = |before: &Place| is_there(history, *before) == is_there(history, at);
+                let says_less = shown(history, at).is_none() && last.get(&key).is_some_and(agrees);
+                if !says_less && last.insert(key, at).is_none() {
                     seen.push(key);
                 }
             }
         }
     }
     seen.into_iter().map(|key| (key, last[&key])).collect()
+}
+
+/// Whether a read, or EXISTS, found anything.
+fn is_there(history: &Transactions, (txn, op): Place) -> Option<bool> {
+    let Op::Redis { command, .. } = history.ops(txn)[op] else {
+        return shown(history, (txn, op)).map(|it| it != [ValueId::NIL]);
+    };
+    match history.redis[command as usize] {
+        (Command::Exists, Some(Reply::Int(count))) => Some(count > 0),
+        _ => None,
+    }
 }
 
 /// What a read showed, in one order for a set.

@@ -33,6 +33,8 @@ mod undo;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use compile::changes_nothing;
+
 use crate::search::{Found, Precedence, Search};
 use crate::txn::Transactions;
 use crate::{Budget, Judgement, Level, Witness};

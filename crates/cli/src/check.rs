@@ -123,6 +123,12 @@ fn judged(args: &Check, loaded: &Loaded, limits: &Limits) -> ExitCode {
     let options = map::Options { staleness: args.staleness, ..map::Options::default() };
     let (history, budget) = (&loaded.history, limits.budget());
     let (levels, strongest) = match args.model {
+        // Every level would hold.
+        _ if history.txns.iter().all(|it| it.fate != check::txn::Fate::Committed) => {
+            let judgement = Judgement::Unknown("no operation has succeeded and returned".into());
+            let level = args.model.unwrap_or(Level::Linearizable);
+            (vec![(level, Place { judgement, from: None })], Vec::new())
+        }
         Some(level) => {
             let judgement = map::judge(history, level, &options, budget);
             (vec![(level, Place { judgement, from: None })], Vec::new())

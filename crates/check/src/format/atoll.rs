@@ -80,6 +80,12 @@ impl Reader<'_> {
             let op = self.op(line.op, known)?;
             self.ops.push(op);
         }
+        if line.fate == Fate::Committed
+            && self.ops.iter().any(|it| matches!(it, Op::Read { value: None, .. }))
+        {
+            self.book
+                .ignore("answers of reads that are `null`; `[null]` says that nothing was there");
+        }
         let mut fate = line.fate;
         if let ([Op::Cas { done, .. }], Fate::Aborted, FailedCas::Observed) =
             (&mut self.ops[..], fate, self.cas)
@@ -212,6 +218,9 @@ impl Reader<'_> {
                 done(ok)?;
                 Op::Insert { key, value: value_of(book, *value)? }
             }
+            (b"enqueue", [value]) if value.is_nil() => {
+                return Err(value.fault("null is no element: it is what an empty queue answers"));
+            }
             (b"enqueue", [value]) => {
                 done(ok)?;
                 Op::Enqueue { key, value: value_of(book, *value)? }
@@ -231,7 +240,7 @@ impl Reader<'_> {
             (b"list" | b"members", []) => {
                 let set = shape == Shape::Set;
                 let elements = match ok {
-                    Some(ok) if ok.kind() == Kind::Seq => Some(book.elements(ok, set)?),
+                    Some(ok) if ok.kind() == Kind::Seq => Some(book.elements(ok, set, value_of)?),
                     Some(ok) => return Err(ok.fault("expected a list of elements")),
                     None => None,
                 };

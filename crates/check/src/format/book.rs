@@ -129,11 +129,16 @@ impl Book {
     }
 
     /// The elements of a list, or of a set, which has each once.
-    pub(super) fn elements(&mut self, item: Item<'_>, set: bool) -> Result<Elements, Fault> {
+    pub(super) fn elements(
+        &mut self,
+        item: Item<'_>,
+        set: bool,
+        value_of: impl Fn(&mut Book, Item<'_>) -> Result<ValueId, Fault>,
+    ) -> Result<Elements, Fault> {
         let mut values = std::mem::take(&mut self.list);
         values.clear();
         for item in item.items() {
-            values.push(self.value_of(item));
+            values.push(value_of(self, item)?);
         }
         if set {
             let mut sorted = values.clone();

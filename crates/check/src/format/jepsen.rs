@@ -102,7 +102,7 @@ impl Reader<'_> {
     fn alone(&mut self, event: &Event<'_>, named: bool) -> Result<(), Fault> {
         let process = match event.who {
             Who::Client(process) if named => process,
-            Who::Nobody if !named => u64::from(event.line),
+            Who::Nobody if !named => self.book.history.txns.len() as u64 + 1,
             _ => return Err(Fault::new(event.at, "some operations have a `process`, some none")),
         };
         let fate = match event.phase {
@@ -136,8 +136,6 @@ impl Reader<'_> {
                 *done = Some(false);
                 Ok(Fate::Committed)
             }
-            [Op::Read { .. }] => Ok(Fate::Aborted),
-            _ if self.source == Source::PorcupineEtcd => Ok(Fate::Unknown),
             _ => Ok(Fate::Aborted),
         }
     }
@@ -246,8 +244,12 @@ impl Reader<'_> {
     fn list(&mut self, value: Item<'_>, set: bool, txn: bool) -> Result<Option<Elements>, Fault> {
         match value.kind() {
             Kind::Nil if self.nothing(txn).is_none() => Ok(None),
-            Kind::Nil | Kind::Seq => self.book.elements(value, set).map(Some),
-            Kind::Set if set => self.book.elements(value, set).map(Some),
+            Kind::Nil | Kind::Seq => {
+                self.book.elements(value, set, |book, it| Ok(book.value_of(it))).map(Some)
+            }
+            Kind::Set if set => {
+                self.book.elements(value, set, |book, it| Ok(book.value_of(it))).map(Some)
+            }
             _ => Err(value.fault("expected what a list or a set holds")),
         }
     }

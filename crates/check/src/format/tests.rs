@@ -3,6 +3,7 @@
 mod damage;
 mod faults;
 mod samples;
+mod verdicts;
 
 use super::*;
 use stdx::Prng;

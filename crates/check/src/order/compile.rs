@@ -92,7 +92,7 @@ fn kind_of(op: &Op) -> Kind {
 }
 
 /// Whether a command that answered so changed nothing.
-pub(super) fn changes_nothing(command: &kv::Command, reply: Option<&kv::Reply>) -> bool {
+pub(crate) fn changes_nothing(command: &kv::Command, reply: Option<&kv::Reply>) -> bool {
     use kv::{Command, Reply};
     match command {
         Command::Get | Command::Exists => true,
@@ -403,7 +403,8 @@ impl<'h> Compiler<'h> {
                 self.board.slots[to as usize].makers += 1;
                 match done {
                     Some(true) => self.saw(from, must, returned),
-                    Some(false) => self.board.cells[cell as usize].negatives += u32::from(must),
+                    // One that need not happen is never counted off.
+                    Some(false) => self.board.cells[cell as usize].negatives += 1,
                     None => self.board.slots[from as usize].wanted = true,
                 }
             }
@@ -427,7 +428,11 @@ impl<'h> Compiler<'h> {
             Step::Dequeue { cell, slot } if slot < EMPTY => {
                 self.saw(slot, must, returned);
                 if let Kind::Queue { leaves, .. } = &mut self.board.cells[cell as usize].kind {
-                    leaves.insert(slot, (invoked, returned));
+                    // One that need not happen says nothing beside one that must, and may be any of several.
+                    let known = leaves.entry(slot).or_insert((invoked, returned));
+                    if must || known.1 == crate::txn::Txn::NEVER && invoked < known.0 {
+                        *known = (invoked, returned);
+                    }
                 }
             }
             Step::See { .. }

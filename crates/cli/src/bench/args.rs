@@ -40,7 +40,7 @@ pub(crate) struct Bench {
     #[arg(long, value_enum, help_heading = "Load", conflicts_with = "mix")]
     pub(crate) workload: Option<Ycsb>,
     /// Operations and their shares, of get, set, insert, incr, del, scan, rmw [default: get=90,set=10]; with
-    /// --history one of registers, counters, appends
+    /// --history one of registers, swaps, counters, appends
     #[arg(long, help_heading = "Load", value_name = "KIND=SHARE,...")]
     pub(crate) mix: Option<String>,
     /// How keys are chosen [default: uniform, or what the workload says]
@@ -99,6 +99,9 @@ pub(crate) struct Bench {
             "workload", "keys_by", "value", "load", "rate", "requests", "json", "pipeline", "keyspaces"
         ])]
     pub(crate) history: Option<PathBuf>,
+    /// Wait so many seconds between the last write of all and the last reads, for replicas to converge
+    #[arg(long, help_heading = "Histories", value_name = "SECONDS", requires = "history")]
+    pub(crate) settle: Option<u64>,
     /// What is done to single nodes of the cluster of its own
     #[arg(long, help_heading = "Histories", value_delimiter = ',', requires = "history")]
     pub(crate) nemesis: Vec<Trouble>,
@@ -147,6 +150,8 @@ impl Trouble {
 pub(crate) enum HistoryMix {
     /// SET of unique values
     Registers,
+    /// GETSET of unique values: no write hides the loss of the one before
+    Swaps,
     /// INCRBY 1
     Counters,
     /// APPEND of unique words

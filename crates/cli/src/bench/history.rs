@@ -47,7 +47,10 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     if let Some(page) = &args.html {
         write_whole(page, course.page().as_bytes())?;
     }
-    cluster.map_or(Ok(()), Cluster::stop)?;
+    if let Some(cluster) = cluster {
+        let served = recorder.is_served_everywhere();
+        cluster.stop().and(served)?;
+    }
     if !args.nemesis.is_empty() && done.is_empty() {
         return Err("no fault had time to happen: give it more --seconds".into());
     }

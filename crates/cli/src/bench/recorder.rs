@@ -9,8 +9,8 @@ use check::kv::{Command, KvOp, Reply};
 use check::{History, Operation, Outcome};
 use clap::ValueEnum;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Barrier, Mutex};
 use std::time::{Duration, Instant};
 use stdx::Prng;
 use wire::resp::Reply as Wire;
@@ -33,6 +33,8 @@ pub(crate) struct Recorder {
     patience: Duration,
     origin: Instant,
     until: Instant,
+    /// Where clients meet before their last reads, and how long they wait then.
+    settle: Option<(Barrier, Duration)>,
     /// Whether any client could write when it was over.
     has_written: AtomicBool,
 }
@@ -47,11 +49,15 @@ impl Recorder {
         let origin = Instant::now();
         let mix = args.mix.as_deref().unwrap_or("registers");
         let mix = HistoryMix::from_str(mix, false).map_err(|_| {
-            format!("--mix {mix}: with --history expected one of registers, counters, appends")
+            format!(
+                "--mix {mix}: with --history expected one of registers, swaps, counters, appends"
+            )
         })?;
+        let clients = args.clients.unwrap_or(CLIENTS);
         Ok(Recorder {
             addresses,
-            clients: args.clients.unwrap_or(CLIENTS),
+            clients,
+            settle: args.settle.map(|it| (Barrier::new(clients as usize), Duration::from_secs(it))),
             keys: args.keys.unwrap_or(KEYS),
             prefix: args.prefix.clone().unwrap_or_default(),
             mix,
@@ -132,6 +138,25 @@ impl Recorder {
         }
     }
 
+    /// Refuses a cluster of which a node reads or writes no more. Clients would have left it, or waited there.
+    pub(crate) fn is_served_everywhere(&self) -> Result<(), Failure> {
+        let key = format!("{}none", self.prefix);
+        for address in &self.addresses {
+            let serves = || {
+                let mut client = Client::within(address, self.password.as_deref(), self.patience)?;
+                client.ask(&["GET", &key]).and_then(|_| client.ask(&["DEL", &key]))
+            };
+            let until = Instant::now() + 5 * self.patience;
+            while let Err(why) = serves() {
+                if Instant::now() >= until {
+                    return Err(format!("{address} does not serve at the end: {why}"));
+                }
+                std::thread::sleep(RECONNECT);
+            }
+        }
+        Ok(())
+    }
+
     fn now(&self) -> u64 {
         u64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
@@ -169,6 +194,10 @@ impl<'a> Caller<'a> {
             let op = self.draw();
             self.perform(op, self.of.until);
         }
+        if let Some((all, pause)) = &self.of.settle {
+            all.wait();
+            std::thread::sleep(*pause);
+        }
         let mut last = Instant::now() + self.of.patience;
         for key in 0..self.of.keys {
             let read = KvOp::new(format!("{}k{key}", self.of.prefix), Command::Get);
@@ -204,6 +233,7 @@ impl<'a> Caller<'a> {
         let command = match self.of.mix {
             _ if read => Command::Get,
             HistoryMix::Registers => Command::Set(text),
+            HistoryMix::Swaps => Command::GetSet(text),
             HistoryMix::Counters => Command::Incr(1),
             HistoryMix::Appends => Command::Append(Bytes::from(format!("{unique} ").into_bytes())),
         };
@@ -231,10 +261,13 @@ impl<'a> Caller<'a> {
         let returned = self.of.now();
         let outcome = match answer {
             Ok(reply) => {
-                if let Wire::Error(text) = &reply {
-                    self.errors.push((Error::of(text), returned));
+                let error =
+                    if let Wire::Error(text) = &reply { Error::of(text) } else { Error::Answer };
+                let outcome = meaning(&op, reply);
+                if !matches!(outcome, Outcome::Ok(_)) {
+                    self.errors.push((error, returned));
                 }
-                meaning(&op, reply)
+                outcome
             }
             Err(_) => {
                 self.errors.push((Error::Unknown, returned));
@@ -260,6 +293,7 @@ fn words(op: &KvOp) -> Vec<Vec<u8>> {
     let key = op.key.to_vec();
     match &op.command {
         Command::Set(value) => vec![b"SET".to_vec(), key, value.to_vec()],
+        Command::GetSet(value) => vec![b"GETSET".to_vec(), key, value.to_vec()],
         Command::Incr(by) => vec![b"INCRBY".to_vec(), key, by.to_string().into_bytes()],
         Command::Append(text) => vec![b"APPEND".to_vec(), key, text.to_vec()],
         _ => vec![b"GET".to_vec(), key],
