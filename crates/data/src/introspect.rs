@@ -3,6 +3,7 @@
 use crate::glob::glob;
 use crate::spec::{Keys, Spec, arity_ok, keys, lookup, misused, table};
 use crate::subcommands::{Sub, narrowed, subcommand};
+use stdx::Edition;
 use wire::resp::{Args, Reply};
 
 /// Answers COMMAND and its subcommands. Two answers depend on the client's protocol in Redis too (maps and
@@ -58,16 +59,28 @@ pub const CATEGORIES: [&str; 21] = [
     "scripting",
 ];
 
-/// The categories of a command, or of its subcommand of this name.
-pub fn categories_of(spec: &Spec, sub: &[u8]) -> Vec<&'static str> {
-    match subcommand(spec, sub) {
-        Some(sub) => categories(&narrowed(spec, sub)),
-        None => categories(spec),
-    }
+/// The categories of a command, or of its subcommand of this name. What scripts in a log may call rests on them.
+pub fn categories_of(spec: &Spec, sub: &[u8], edition: Edition) -> Vec<&'static str> {
+    let of = if edition < Edition::Seventh { implied } else { categories };
+    subcommand(spec, sub).map_or_else(|| of(spec), |sub| of(&narrowed(spec, sub)))
 }
 
 /// The categories of ACL that a command is in, without `@`.
 pub fn categories(spec: &Spec) -> Vec<&'static str> {
+    let (more, fewer) = match spec.public_name() {
+        "eval" | "evalsha" | "fcall" | "eval_ro" | "evalsha_ro" | "fcall_ro" => ("", "read write"),
+        "sort" | "sort_ro" => ("set sortedset list dangerous", "keyspace"),
+        "asking" | "command" | "readonly" | "readwrite" | "wait" => ("connection", ""),
+        "memory" => ("", "keyspace"),
+        "migrate" => ("keyspace write", ""),
+        _ => return implied(spec),
+    };
+    let kept = implied(spec).into_iter().filter(|it| words(fewer).all(|not| not != *it));
+    kept.chain(words(more)).collect()
+}
+
+/// Those that follow from its group and its flags.
+fn implied(spec: &Spec) -> Vec<&'static str> {
     let mut all = Vec::new();
     all.extend(spec.group.category());
     for (flag, category) in [

@@ -3,7 +3,7 @@
 use core::fmt;
 use data::{Spec, glob};
 use sha2::{Digest, Sha256};
-use stdx::Bytes;
+use stdx::{Bytes, Edition};
 use wire::resp::Args;
 use wire::{Reader, Wire, WireError, wire_struct};
 
@@ -144,10 +144,15 @@ impl User {
     }
 
     /// Whether it may run a command, which has enough arguments.
-    pub(crate) fn check(&self, spec: &'static Spec, args: &Args) -> Result<(), Denied> {
+    pub(crate) fn check(
+        &self,
+        spec: &'static Spec,
+        args: &Args,
+        edition: Edition,
+    ) -> Result<(), Denied> {
         let mut closest = Denied::Command;
         for rights in self.all_rights() {
-            match rights.check(spec, args) {
+            match rights.check(spec, args, edition) {
                 Ok(()) => return Ok(()),
                 Err(denied) => closest = closest.max(denied),
             }
@@ -158,12 +163,12 @@ impl User {
 
 impl Rights {
     /// Whether it may run a command of the table.
-    fn may_run(&self, spec: &Spec, sub: &[u8]) -> bool {
+    fn may_run(&self, spec: &Spec, sub: &[u8], edition: Edition) -> bool {
         let speaks = |rule: &&String| {
             let what = &rule[1..];
             match what.strip_prefix('@') {
                 Some("all") => true,
-                Some(category) => data::categories_of(spec, sub).contains(&category),
+                Some(category) => data::categories_of(spec, sub, edition).contains(&category),
                 None => match what.split_once('|') {
                     Some((name, only)) => {
                         name == spec.public_name() && sub.eq_ignore_ascii_case(only.as_bytes())
@@ -178,7 +183,7 @@ impl Rights {
 
     fn may_script(&self) -> bool {
         let mut called = data::table().filter(|it| !it.is_gateway() && !it.has("noscript"));
-        self.may_touch_all() && called.all(|spec| self.may_run(spec, b""))
+        self.may_touch_all() && called.all(|spec| self.may_run(spec, b"", Edition::NEWEST))
     }
 
     fn may_touch_all(&self) -> bool {
@@ -210,8 +215,8 @@ impl Rights {
         self.channels.iter().any(|one| **one == *b"*" || same(one))
     }
 
-    fn check(&self, spec: &'static Spec, args: &Args) -> Result<(), Denied> {
-        if !self.may_run(spec, args.try_get(1).unwrap_or_default()) {
+    fn check(&self, spec: &'static Spec, args: &Args, edition: Edition) -> Result<(), Denied> {
+        if !self.may_run(spec, args.try_get(1).unwrap_or_default(), edition) {
             return Err(Denied::Command);
         }
         for (index, flags) in data::flagged_keys(spec, args) {

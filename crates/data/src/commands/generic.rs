@@ -86,9 +86,14 @@ fn copy(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         if args.is(i, "replace") {
             replace = true;
         } else if args.is(i, "db") && i + 1 < args.len() {
-            return Err(Reply::err(
-                "ERR COPY cannot reach another keyspace with DB: name it in the key, as in 'name:key'",
-            ));
+            // A script in a log may have stored the older text.
+            let advice = match db.view().edition() < stdx::Edition::Seventh {
+                true => "name it in the key, as in 'name:key'",
+                false => "use DUMP and RESTORE",
+            };
+            return Err(Reply::err(format!(
+                "ERR COPY cannot reach another keyspace with DB: {advice}"
+            )));
         } else {
             return Err(syntax());
         }

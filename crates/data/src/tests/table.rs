@@ -155,3 +155,18 @@ fn gateway_commands_are_not_executed_here() {
     assert_eq!(read(&db, at(1, 1), &args("PING a b")), Ok(Reply::err(text)));
     assert!(read(&db, at(1, 1), &args("set a b")).unwrap().is_error());
 }
+
+#[test]
+fn categories_are_those_of_redis_and_stay_for_older_logs() {
+    for (name, before, now) in [
+        ("eval_tag", "scripting write slow", "scripting slow"),
+        ("fcall_ro", "scripting read slow", "scripting slow"),
+        ("sort_near", "keyspace write slow", "write slow set sortedset list dangerous"),
+        ("command", "slow", "slow connection"),
+    ] {
+        let of = |edition| {
+            crate::categories_of(crate::lookup(name.as_bytes()).unwrap(), b"", edition).join(" ")
+        };
+        assert_eq!([stdx::Edition::Sixth, stdx::Edition::Seventh].map(of), [before, now]);
+    }
+}

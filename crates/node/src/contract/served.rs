@@ -29,10 +29,13 @@ pub fn built(contract: &Contract, members: u16) -> Result<(), ContractError> {
         return fits(contract, members);
     };
     let replication = Replication::Raft { n: n.min(members.max(1)) };
+    let is_over_quorums =
+        matches!(contract.consistency, Consistency::Bounded | Consistency::Eventual);
+    let hint = if is_over_quorums { ", except with REPLICATION quorum" } else { "" };
     Err(ContractError {
         code: Code::NotBuilt,
         clause,
-        message: format!("`{}` is valid but not built yet", contract.clause_text(clause)),
+        message: format!("`{}` is valid but not built yet{hint}", contract.clause_text(clause)),
         nearest: Some(Contract { replication, ..Contract::standard(members) }.to_string()),
     })
 }

@@ -136,7 +136,7 @@ impl Node {
         if unchecked && !spec.is_gateway() && !user.may_script() {
             return Err(Denied::Command);
         }
-        user.check(spec, args)
+        user.check(spec, args, stdx::Edition::NEWEST)
     }
 
     /// A connection's request to a group, which says whose scripts it has if it has any.

@@ -7,7 +7,7 @@ use crate::tables::out_of_memory;
 use crate::user::User;
 use data::script::{Caller, Denial, publishes};
 use data::{Context, Db, Spec, Unready};
-use stdx::{Bytes, Prng};
+use stdx::{Bytes, Edition, Prng};
 use wire::resp::{Args, Reply};
 
 impl Item {
@@ -110,11 +110,14 @@ fn seeded<T>(mut cx: Context, all: &[T]) -> impl Iterator<Item = (Context, &T)> 
     })
 }
 
-fn permit(user: Option<&User>) -> impl Fn(&'static Spec, &Args) -> Result<(), Denial> {
+fn permit(
+    user: Option<&User>,
+    edition: Edition,
+) -> impl Fn(&'static Spec, &Args) -> Result<(), Denial> {
     /// So much of a key's name is told: refusals are remembered with the replies.
     const TOLD: usize = 128;
     move |spec, args| {
-        let checked = user.map_or(Ok(()), |user| user.check(spec, args));
+        let checked = user.map_or(Ok(()), |user| user.check(spec, args, edition));
         checked.map_err(|denied| Denial {
             reason: denied.to_string(),
             object: denied.object(spec, args).chars().take(TOLD).collect(),
@@ -169,7 +172,7 @@ impl Keys {
         mut stage: Option<&mut Stage>,
     ) -> Vec<Reply> {
         let (at, user) = Item::caller(items).expect("it has scripts");
-        let permit = permit(user);
+        let permit = permit(user, self.db.edition());
         let mut caller = Caller::new(&permit, stage.as_ref().map(|stage| stage.budget));
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
@@ -210,7 +213,7 @@ impl Keys {
         let Some((at, user)) = Item::caller(items) else {
             return self.read_all(cx, items, |cx, args| data::read(&self.db, cx, args));
         };
-        let permit = permit(user);
+        let permit = permit(user, self.db.edition());
         let mut caller = Caller::new(&permit, None);
         let mut replies = self.read_all(cx, items, |cx, args| caller.read(&self.db, cx, args))?;
         replies[at] = denials(&caller);

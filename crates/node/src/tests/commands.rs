@@ -12,7 +12,7 @@ const HEAD: &str = "# Commands
 Written by a test (`crates/node/src/tests/commands.rs`) from the table that nodes run, and from what they answer. What
 differs from Redis is in [compatibility.md](compatibility.md), what quorums are in [quorums.md](quorums.md).
 
-Linearizable keyspaces over Raft offer all of these. The last two columns say what the others do: those whose versions
+Linearizable keyspaces over Raft offer all of these but `MIGRATE`. The last two columns say what the others do: those whose versions
 stand side by side (`REPLICATION quorum`), and those whose keys are registers (`REPLICATION abd`). Both hold strings. A
 letter is why not:
 
@@ -25,9 +25,16 @@ fn is_internal(spec: &Spec) -> bool {
 
 /// Why a keyspace refuses a command, whatever its arguments; nothing if it does not.
 fn refusal(trio: &mut Trio, keyspace: &str, spec: &Spec) -> Option<String> {
-    let words = vec!["1"; spec.arity.unsigned_abs() as usize - 1];
+    let words = match spec.name {
+        "object" => vec!["encoding", "1"],
+        "memory" => vec!["usage", "1"],
+        _ => vec!["1"; spec.arity.unsigned_abs() as usize - 1],
+    };
     let line = [&[spec.name], &words[..]].concat().join(" ");
     let said = trio.run(0, 1, &[&format!("SELECT {keyspace}"), &line]);
+    if let Some((_, why)) = said.split_once(&format!("{keyspace} offers no FLUSHALL: ")) {
+        return Some(why.trim().to_owned());
+    }
     let (_, why) = said.split_once(" is not offered by keyspace ")?;
     let (_, why) = why.split_once("): ").expect("the reason");
     Some(why.split(". ").next().unwrap_or_default().trim().to_owned())

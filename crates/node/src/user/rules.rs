@@ -164,7 +164,8 @@ impl Rights {
         // Of a command with subcommands some may be allowed and others not, whatever holds for its bare name.
         let says_more = |spec: &data::Spec| {
             sub.is_empty() && !spec.subs.is_empty()
-                || self.may_run(spec, sub.as_bytes()) != rule.starts_with('+')
+                || self.may_run(spec, sub.as_bytes(), stdx::Edition::NEWEST)
+                    != rule.starts_with('+')
         };
         if spec.is_none_or(says_more) {
             self.commands.push(rule.into());
