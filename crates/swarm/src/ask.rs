@@ -224,6 +224,7 @@ impl crate::judge::Seen {
             | Meaning::Declare
             | Meaning::Move
             | Meaning::Lead
+            | Meaning::Replace
             | Meaning::Alter
             | Meaning::Cut
             | Meaning::Scan

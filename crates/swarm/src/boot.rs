@@ -83,7 +83,8 @@ impl Boot for NodeBoot {
     type Core = Node;
 
     fn boot(&mut self, mut start: Start) -> Result<Booted<Node>, BootFailed> {
-        let mut config = Config { node: start.node, ..self.config.clone() };
+        let zone = crate::cramped::zone(&self.config, start.node);
+        let mut config = Config { node: start.node, zone, ..self.config.clone() };
         if self.upgrades && start.starts == 0 {
             config.level = 0;
         }

@@ -137,6 +137,8 @@ pub(crate) enum Refusal {
     Invalid,
     /// Not done: disks are short of room.
     NoSpace,
+    /// Not done: memory is at its ceiling.
+    NoMemory,
     /// Nothing was taken: the wait was ended.
     Unblocked,
 }
@@ -149,6 +151,7 @@ pub(crate) fn refusal(text: &str) -> Result<Refusal, String> {
         "UNBLOCKED" => Ok(Refusal::Unblocked),
         "UNKNOWN" => Ok(Refusal::Unknown),
         "OOM" | "EXECABORT" if text.contains("disk space is short") => Ok(Refusal::NoSpace),
+        "OOM" | "EXECABORT" if text.contains("maxmemory") => Ok(Refusal::NoMemory),
         "ERR" | "GONE" | "CROSSSLOT" | "EXECABORT" => Ok(Refusal::Invalid),
         _ => Err(format!("an error of no known kind: {text}")),
     }

@@ -174,6 +174,10 @@ impl Run<'_> {
             Refusal::NoQuorum => "answered no quorum",
             Refusal::Later => "answered try again",
             Refusal::NoSpace => "answered no space",
+            Refusal::NoMemory if self.setup.node.tables.memory > 0 && !only_reads(pending) => {
+                "answered no memory"
+            }
+            Refusal::NoMemory => return Err(format!("to a read, or without a ceiling: {text}")),
             Refusal::Unblocked => "answered unblocked",
             Refusal::Unknown => "answered unknown",
             Refusal::Invalid if was_refused && text.starts_with("EXECABORT") => "answered invalid",
@@ -202,6 +206,7 @@ impl Run<'_> {
             Meaning::Declare => return count("keyspaces declared"),
             Meaning::Move => return count("moves announced"),
             Meaning::Lead => return count("leaders chosen"),
+            Meaning::Replace => return count("nodes replaced"),
             Meaning::Alter => return count("contracts altered"),
             Meaning::Cut => return count("splits and merges announced"),
             Meaning::Scan => {
@@ -242,7 +247,9 @@ impl Run<'_> {
             // A founder that is lost before the first level holds the cluster at none.
             let is_final = matches!(reply, Reply::Error(text) if text.contains("the cluster is at 0"))
                 && self.world.ids().any(|id| self.world.is_gone(id));
-            probe.refused |= !matches!(result, Outcome::Ok(_)) && !is_final;
+            let is_full =
+                matches!(reply, Reply::Error(text) if refusal(text) == Ok(Refusal::NoMemory));
+            probe.refused |= !matches!(result, Outcome::Ok(_)) && !is_final && !is_full;
             probe.agenda.pop_if(|_| !probe.refused);
         }
         self.conclude(pending, result);
@@ -277,6 +284,11 @@ fn is_valid(pending: &Pending) -> bool {
     let drops = |parts: &[Part]| parts.iter().any(|part| part.command == Command::Drop);
     pending.number.is_some()
         && !matches!(&pending.meaning, Meaning::Operation { parts, .. } if drops(parts))
+}
+
+fn only_reads(pending: &Pending) -> bool {
+    let Meaning::Operation { parts, .. } = &pending.meaning else { return false };
+    parts.iter().all(|part| part.command == Command::Get)
 }
 
 fn guard(watched: &Watched, key: &Key, result: &Outcome<Vec<Answer>>) -> Watched {

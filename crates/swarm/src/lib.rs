@@ -20,6 +20,7 @@
 //! | `joins` | the same: nodes that join and leave |
 //! | `cuts`, `scans` | the same: partitions that are split and joined; a SCAN beside it, and what it must meet |
 //! | `backups` | the same: backups and a restore, and what they must hold |
+//! | `cramped` | zones, a ceiling of memory, nodes that are replaced |
 //! | `meaning` | what that means to the model |
 //! | `describe` | messages between nodes in plain words |
 //! | `client` | a Redis client: RESP bytes out and in, and what each reply means |
@@ -53,6 +54,7 @@ mod bulk;
 mod bystanders;
 mod client;
 mod contracts;
+mod cramped;
 mod cuts;
 mod describe;
 pub mod detectors;

@@ -32,6 +32,8 @@ pub(crate) enum Meaning {
     Move,
     /// KEYSPACE LEADER.
     Lead,
+    /// NODE REPLACE.
+    Replace,
     /// KEYSPACE ALTER.
     Alter,
     /// KEYSPACE SPLIT, MERGE and PLACE.
@@ -128,6 +130,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         3 if args.is(0, "KEYSPACE") && args.is(1, "CREATE") => Ok(Meaning::Declare),
         4.. if args.is(0, "KEYSPACE") && args.is(1, "MOVE") => Ok(Meaning::Move),
         5 if args.is(0, "KEYSPACE") && args.is(1, "LEADER") => Ok(Meaning::Lead),
+        5 if args.is(0, "NODE") && args.is(1, "REPLACE") => Ok(Meaning::Replace),
         5.. if args.is(0, "KEYSPACE") && args.is(1, "ALTER") => Ok(Meaning::Alter),
         4.. if args.is(0, "KEYSPACE")
             && ["SPLIT", "MERGE", "PLACE"].iter().any(|it| args.is(1, it)) =>

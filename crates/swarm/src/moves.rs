@@ -113,7 +113,7 @@ pub(crate) fn alterations(draw: &Draw, faults: &[(Duration, Fault)], prng: Prng)
     })
 }
 
-fn now_and_then(
+pub(crate) fn now_and_then(
     draw: &Draw,
     client: u64,
     mut prng: Prng,

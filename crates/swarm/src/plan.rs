@@ -50,7 +50,8 @@ const FAULTS: Duration = Duration::from_millis(400);
 impl Plan {
     /// What the seed stands for.
     pub fn of(seed: u64, options: &Options) -> Plan {
-        let draw = crate::bulk::enlarge(Draw::of(seed, options), &mut Prng::new(seed).fork(121));
+        let mut draw =
+            crate::bulk::enlarge(Draw::of(seed, options), &mut Prng::new(seed).fork(121));
         let prng = Prng::new(seed).fork(101);
         let mut faults = faults(&draw, &prng);
         if options.narrow {
@@ -85,6 +86,10 @@ impl Plan {
         }
         if options.backups {
             requests.extend(crate::backups::backups(&draw, prng.fork(12)));
+        }
+        if options.cramped {
+            crate::cramped::cramp(&mut draw.setup, &mut prng.fork(16));
+            requests.extend(crate::cramped::requests(&draw, prng.fork(17)));
         }
         requests.sort_by_key(|request| request.at);
         Plan { seed, setup: draw.setup, faults, requests }

@@ -175,6 +175,8 @@ pub struct Options {
     pub stalls: bool,
     /// Whether clients set short deadlines, likewise.
     pub hasty: bool,
+    /// Whether there are zones and a ceiling of memory, likewise.
+    pub cramped: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -202,6 +204,7 @@ impl Default for Options {
             narrow: false,
             stalls: false,
             hasty: false,
+            cramped: false,
             pace: None,
             witness: true,
             story: 0,

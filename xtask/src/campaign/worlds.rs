@@ -33,12 +33,14 @@ pub(super) enum Worlds {
     Hasty,
     /// Workers wait for elements, and other clients use all else.
     Queues,
+    /// Zones, a ceiling of memory, nodes that are replaced.
+    Cramped,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 12] = [
+    const NAMED: [(Worlds, &str); 13] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -50,6 +52,7 @@ impl Worlds {
         (Worlds::Stalls, "--stalls"),
         (Worlds::Hasty, "--hasty"),
         (Worlds::Queues, "--queues"),
+        (Worlds::Cramped, "--cramped"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -69,6 +72,7 @@ impl Worlds {
             Worlds::Stalls => return Options::stalls(seed),
             Worlds::Hasty => return Options::hasty(seed),
             Worlds::Queues => return Options::queues(seed),
+            Worlds::Cramped => return Options::cramped(seed),
             Worlds::Backups => return Options::backups(seed),
             _ => {}
         }
@@ -122,6 +126,7 @@ impl Worlds {
             Worlds::Queues => {
                 [&MEMBERS[..], &["answered unblocked", "copies invalidated"]].concat()
             }
+            Worlds::Cramped => [&MEMBERS[..], &["answered no memory", "nodes replaced"]].concat(),
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }

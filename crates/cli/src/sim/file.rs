@@ -142,6 +142,9 @@ struct Nodes {
     /// Where the keys are, if not in memory: on disk, with so many bytes of memory for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     on_disk: Option<u64>,
+    /// The ceiling, in bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    memory: Option<u64>,
     /// Whether reads of `default` are by lease, with the bound that the clocks keep to.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     leases: bool,
@@ -151,6 +154,14 @@ struct Nodes {
 }
 
 impl Nodes {
+    fn detector(&self) -> Detector {
+        match (self.fixed_timeout, self.phi) {
+            (true, _) => Detector::Heartbeat,
+            (false, true) => Detector::Phi,
+            (false, false) => Detector::Swim,
+        }
+    }
+
     /// The field that no cluster can have so, and what is expected of it.
     fn impossible(&self) -> Option<(&'static str, &'static str)> {
         let wrong = [
@@ -281,20 +292,11 @@ fn setup(setup: &Setup) -> [Line; 5] {
             misses: node.misses,
             on_disk: told(|contract| contract.table == TableKind::Disk)
                 .then_some(node.tables.cache),
+            memory: Some(node.tables.memory).filter(|it| *it > 0),
             leases: told(|contract| matches!(contract.reads, Reads::Lease { .. })),
             partitions: Some(u64::from(setup.partitions())).filter(|count| *count > 1),
         })),
     ]
-}
-
-impl Nodes {
-    fn detector(&self) -> Detector {
-        match (self.fixed_timeout, self.phi) {
-            (true, _) => Detector::Heartbeat,
-            (false, true) => Detector::Phi,
-            (false, false) => Detector::Swim,
-        }
-    }
 }
 
 /// Reads a replay file.
@@ -470,9 +472,10 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
             None => contract,
         },
         misses: nodes.misses,
-        tables: nodes.on_disk.map_or_else(node::TablesConfig::default, |cache| {
-            node::TablesConfig { memory: 0, cache }
-        }),
+        tables: node::TablesConfig {
+            memory: nodes.memory.unwrap_or(0),
+            cache: nodes.on_disk.unwrap_or(node::TablesConfig::default().cache),
+        },
         sizes: sizes(nodes.sizes),
         level: node::LEVEL,
         version: "swarm",

@@ -189,3 +189,8 @@ fn leases_hold_while_clocks_keep_to_the_bound() {
     let found = (0..40).rev().filter(finds).take(5).count();
     assert!(found > 4, "a leader that asks nobody was found in {found} of 40 seeds only");
 }
+
+#[test]
+fn promises_are_kept_at_the_ceiling_of_memory() {
+    hold(0..13, &["answered no memory"], Options::cramped);
+}

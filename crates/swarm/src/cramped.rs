@@ -1,0 +1,47 @@
+//! Clusters in several zones and with a ceiling of memory, whose operator replaces nodes that are only away.
+
+use crate::moves::now_and_then;
+use crate::plan::Request;
+use crate::setup::{Draw, Options, Setup, Workload};
+use stdx::{NodeId, Prng};
+
+/// The operator's number among the clients; even, for who is odd may read from replicas.
+const OPERATOR: u64 = 66;
+
+impl Options {
+    /// The worlds of [`Options::rot`], cramped and with any profile. Every seventh has keys in bulk.
+    pub fn cramped(seed: u64) -> Options {
+        let workload = (seed % 7 == 6).then_some(Workload::Bulk);
+        Options { profile: None, cramped: true, workload, ..Options::rot(seed) }
+    }
+}
+
+/// A ceiling near what the workload holds.
+pub(crate) fn cramp(setup: &mut Setup, prng: &mut Prng) {
+    let least = if setup.workload == Workload::Bulk { 16 << 10 } else { 500 };
+    setup.node.tables.memory = prng.range(least, 2 * least) << prng.below(5);
+}
+
+/// Where a node stands. Only clusters with a ceiling have zones: two or three.
+pub(crate) fn zone(config: &node::Config, node: NodeId) -> String {
+    match config.tables.memory {
+        0 => String::new(),
+        drawn => format!("zone{}", node.0 % (2 + drawn.count_ones() as u64 % 2)),
+    }
+}
+
+/// Leaders are called to a zone; founders are replaced by newcomers, which is refused unless they are silent.
+pub(crate) fn requests(draw: &Draw, prng: Prng) -> Vec<Request> {
+    let (founders, nodes) = (draw.setup.node.members.len() as u64, draw.setup.world.nodes);
+    now_and_then(draw, OPERATOR, prng, |prng| {
+        let line = match founders < nodes && prng.chance(3, 4) {
+            true => format!(
+                "NODE REPLACE {} BY {}",
+                prng.range(1, founders),
+                prng.range(founders + 1, nodes)
+            ),
+            false => format!("KEYSPACE ALTER default ZONE zone{}", prng.below(3)),
+        };
+        line.split(' ').collect()
+    })
+}
