@@ -57,7 +57,12 @@ pub fn judge(history: &Transactions, budget: &mut Budget) -> Judgement {
                 return Judgement::Fails(Box::new(witness(history, key, last, first, *other)));
             }
             Some(_) => open = open.or(Some(key)),
-            None => compared |= reads.len() > 1,
+            None => {
+                let tells = |it: &&Place| {
+                    shown(history, **it).is_some() || is_there(history, **it) == Some(false)
+                };
+                compared |= reads.iter().filter(tells).count() > 1;
+            }
         }
     }
     match open {
@@ -75,7 +80,8 @@ pub fn judge(history: &Transactions, budget: &mut Budget) -> Judgement {
 fn writes(history: &Transactions, op: &Op) -> bool {
     let Op::Redis { command, .. } = op else { return !is_read(history, op) };
     let (command, reply) = &history.redis[*command as usize];
-    !changes_nothing(command, reply.as_ref())
+    // A stale replica that finds nothing to delete may write a tombstone.
+    *command == Command::Del || !changes_nothing(command, reply.as_ref())
 }
 
 fn quiet(history: &Transactions) -> Vec<Quiet> {

@@ -277,7 +277,9 @@ impl Machine {
             (State::Catalog(catalog), Operation::Catalog(change)) => {
                 Outcome::Done(vec![changed(&catalog.change(Change::clone(change)))])
             }
-            (State::Keyspace(keys), Operation::Wait { .. }) if keys.is_partial(planted) => {
+            (State::Keyspace(keys), Operation::Wait { .. } | Operation::Rewind { .. })
+                if keys.is_partial(planted) =>
+            {
                 Outcome::Done(vec![crate::restore::partial()])
             }
             _ if portion.is_refused() => Outcome::Done(portion.answer(operation, Vec::new())),

@@ -22,7 +22,8 @@ pub enum Edition {
     /// JSON and results of `struct.unpack` need room; a table's constructor stores no key twice.
     Sixth,
     /// Level 25: a reply that would be too long is refused before anything is removed, or has fewer entries of streams;
-    /// SORT is bounded; XAUTOCLAIM and sums of floats pay for what they look at; categories of ACL are Redis'.
+    /// SORT and XADD are bounded; XAUTOCLAIM and sums of floats pay for what they look at;
+    /// categories of ACL are Redis'.
     Seventh,
 }
 

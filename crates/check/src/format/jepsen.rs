@@ -19,8 +19,7 @@ pub(super) enum Source {
     Jepsen,
     /// Elle: an ok read of nil found nothing.
     Elle,
-    /// Porcupine: an ok read of nil found nothing, a compare-and-set that failed saw another value, any other
-    /// operation that failed may have happened.
+    /// Porcupine: an ok read of nil found nothing, a compare-and-set that failed saw another value.
     PorcupineEtcd,
     /// Strings that are put, got and appended to, empty at first; the key stands beside the value.
     PorcupineKv,

@@ -73,8 +73,18 @@ impl Answer {
     ) -> Result<Vec<T>, Reply> {
         let mut all = Vec::with_capacity(elements.size_hint().0.min(1 << 12));
         all.extend(elements.take_while(|it| self.takes(it)));
+        self.check(db).map(|()| all)
+    }
+
+    /// Refuses so many elements that not even empty ones would go in, before they are chosen.
+    pub(super) fn admit(mut self, db: &View<'_>, count: usize) -> Result<(), Reply> {
+        self.weight += count * Reply::Null.weight();
+        self.check(db)
+    }
+
+    fn check(&self, db: &View<'_>) -> Result<(), Reply> {
         if !self.is_full() {
-            return Ok(all);
+            return Ok(());
         }
         db.work().bytes(IN_VAIN * self.most);
         Err(Reply::err(format!(

@@ -187,7 +187,7 @@ fn hrandfield(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut chosen = chosen.into_iter().map(|at| shown(at).map(Reply::bulk));
     Ok(match choice.count {
         None => chosen.next().map_or(Reply::Null, |[field, _]| field),
-        Some(_) if choice.with => Reply::Pairs(chosen.map(Into::into).collect()),
-        Some(_) => Reply::Array(chosen.map(|[field, _]| field).collect()),
+        Some(_) if choice.with => Reply::Pairs(listed(db, chosen.map(Into::into))?),
+        Some(_) => Reply::Array(listed(db, chosen.map(|[field, _]| field))?),
     })
 }

@@ -1,6 +1,6 @@
 //! Sets: members under one key.
 
-use super::answer::listed;
+use super::answer::{Answer, listed};
 use super::choose::{Choice, distinct};
 use super::{at_least, counted, key, keys_behind, rows, scan, syntax};
 use crate::spec::{Group, Run};
@@ -119,7 +119,10 @@ fn spop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     } else {
         None
     };
-    let chosen = db.collection::<Set>(args.get(1))?.into_iter().flat_map(|set| {
+    let set = db.collection::<Set>(args.get(1))?;
+    let count = wanted.unwrap_or(1).min(set.map_or(0, Set::len));
+    Answer::new(&db.view()).admit(&db.view(), count)?;
+    let chosen = set.into_iter().flat_map(|set| {
         let places = distinct(set.len(), wanted.unwrap_or(1), db.cx().seed);
         places.into_iter().map(|at| Reply::bulk(set.members.get(at)[0]))
     });
@@ -150,7 +153,7 @@ fn srandmember(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut chosen = chosen.into_iter().map(|at| Reply::bulk(set.members.get(at)[0]));
     Ok(match choice.count {
         None => chosen.next().unwrap_or(Reply::Null),
-        Some(_) => Reply::Array(chosen.collect()),
+        Some(_) => Reply::Array(listed(db, chosen)?),
     })
 }
 

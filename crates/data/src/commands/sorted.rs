@@ -3,7 +3,7 @@
 mod range;
 mod together;
 
-use super::answer::{Answer, Element};
+use super::answer::{Answer, Element, listed};
 use super::choose::Choice;
 use super::{at_least, counted, key, keys_behind, not_a_float, rows, scan, syntax};
 use crate::number;
@@ -384,8 +384,8 @@ fn zrandmember(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut chosen = chosen.into_iter().map(|rank| pair(set.get(rank)));
     Ok(match choice.count {
         None => chosen.next().map_or(Reply::Null, |(member, _)| member),
-        Some(_) if choice.with => Reply::Pairs(chosen.collect()),
-        Some(_) => Reply::Array(chosen.map(|(member, _)| member).collect()),
+        Some(_) if choice.with => Reply::Pairs(listed(db, chosen)?),
+        Some(_) => Reply::Array(listed(db, chosen.map(|(member, _)| member))?),
     })
 }
 

@@ -21,7 +21,7 @@ use ids::{interval, strict};
 use info::xinfo;
 use pending::{xautoclaim, xclaim, xpending};
 use read::{xread, xreadgroup};
-use stdx::Mutant;
+use stdx::{Edition, Mutant};
 use wire::resp::{Args, Reply};
 
 rows! { Group::Stream, level 1;
@@ -127,6 +127,11 @@ fn xadd(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     }
     if added.wanted == Wanted::This(Id::default()) {
         return Err(Reply::err("ERR The ID specified in XADD must be greater than 0-0"));
+    }
+    let most = db.max_value().saturating_add(super::LONGEST_REPLY / 2);
+    if args.bytes_len() > most && db.view().edition() >= Edition::Seventh {
+        // It could be neither answered nor restored.
+        return Err(Reply::err(format!("ERR an entry and its key have {most} bytes at most")));
     }
     let key = args.get(1);
     if added.only_old && db.collection::<Stream>(key)?.is_none() {

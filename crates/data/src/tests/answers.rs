@@ -43,12 +43,12 @@ fn what_cannot_be_answered_is_not_taken() {
             "RPUSH k",
             "LPOP k 9, RPOP k 9, LMPOP 1 k LEFT COUNT 9, BLMPOP 0 1 k RIGHT COUNT 9, LRANGE k 0 8",
         ),
-        ("SADD k", "SPOP k 9, SMEMBERS k, SUNION k"),
+        ("SADD k", "SPOP k 9, SRANDMEMBER k 9, SMEMBERS k, SUNION k"),
         (
             "ZADD k #",
             "ZPOPMIN k 9, ZPOPMAX k 9, ZMPOP 1 k MIN COUNT 9, ZRANGE k 0 8, ZUNION 1 k WITHSCORES",
         ),
-        ("HSET k #", "HGETALL k, HVALS k"),
+        ("HSET k #", "HGETALL k, HVALS k, HRANDFIELD k 9 WITHVALUES"),
         (
             "XADD x # f",
             "XRANGE x - +, XREVRANGE x + -, XINFO STREAM x FULL, XCLAIM x g c 0 1 2 3 1 2 3 1 2 3 FORCE",
@@ -120,4 +120,11 @@ fn millions_of_empty_elements_are_neither_sorted_nor_listed() {
     let sort = "SORT l BY nosort LIMIT 0 1";
     assert!(run(&mut db, sort).is_error() && !run_by(Edition::Sixth, &mut db, sort).is_error());
     assert!(run(&mut db, "LRANGE l 0 -1").is_error());
+}
+
+#[test]
+fn no_entry_is_added_that_might_not_be_answered() {
+    let line = format!("XADD x * {}", ["x".repeat(MAX_VALUE).as_str(); 6].join(" "));
+    let mut db = Db::new(MAX_VALUE);
+    assert!(run(&mut db, &line).is_error() && !run_by(Edition::Sixth, &mut db, &line).is_error());
 }

@@ -165,7 +165,7 @@ fn categories_are_those_of_redis_and_stay_for_older_logs() {
         ("command", "slow", "slow connection"),
     ] {
         let of = |edition| {
-            crate::categories_of(crate::lookup(name.as_bytes()).unwrap(), b"", edition).join(" ")
+            crate::categories_of(lookup(name.as_bytes()).unwrap(), b"", edition).join(" ")
         };
         assert_eq!([stdx::Edition::Sixth, stdx::Edition::Seventh].map(of), [before, now]);
     }

@@ -193,14 +193,13 @@ impl Node {
         let sets = args.is(1, "set") && args.len() >= 4 && args.len().is_multiple_of(2);
         if let Some(classes) = self.notified_by(&args).filter(|_| sets) {
             let letters = classes?.to_string();
-            if letters == self.gateway.notified.to_string() {
-                if self.when_fresh(now, id, (args.clone(), None), out)?.is_none() {
-                    return Ok(()); // Others may have set it otherwise.
-                }
-            } else {
-                if let Some(early) = self.too_early(Some(crate::level::SETTINGS)) {
-                    return self.refresh_or(now, id, args, early, out);
-                }
+            let differs = letters != self.gateway.notified.to_string();
+            // Others may have set it otherwise; and without a quorum no other pair is to be set.
+            let needed = differs.then_some(crate::level::SETTINGS);
+            if self.when_fresh(now, id, (args.clone(), needed), out)?.is_none() {
+                return Ok(());
+            }
+            if differs {
                 let reply = self.configure(&args)?;
                 let change = Change::Settings { settings: vec![(NOTIFY.into(), letters)] };
                 return self.change_catalog(now, id, (args, reply), change, out);

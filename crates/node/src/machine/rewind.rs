@@ -27,7 +27,7 @@ impl Keys {
         if self.db.due_upto(time.millis(), 1) > 0 {
             return Reply::err("TRYAGAIN keys that have expired are still being removed");
         }
-        self.waiters.rewind(time.millis() - to.millis());
+        self.waiters.rewind(to.millis());
         *time = to;
         Reply::ok()
     }

@@ -142,11 +142,15 @@ impl Waiters {
         }
     }
 
-    /// The group's time goes back by so many milliseconds: each has as long to wait as before.
-    pub(super) fn rewind(&mut self, by: u64) {
+    /// The group's time goes back to `now_ms`: nobody waits longer than if it had come just now.
+    pub(super) fn rewind(&mut self, now_ms: u64) {
         for (until, place) in self.by_time.clone() {
             let waiter = self.leave(place).expect("it waits");
-            self.join(place, Waiter { until: Some(until.saturating_sub(by)), ..waiter });
+            let patience = data::patience(&waiter.args).ok().flatten().unwrap_or(u64::MAX);
+            self.join(
+                place,
+                Waiter { until: Some(until.min(now_ms.saturating_add(patience))), ..waiter },
+            );
         }
     }
 

@@ -12,9 +12,9 @@ const HEAD: &str = "# Commands
 Written by a test (`crates/node/src/tests/commands.rs`) from the table that nodes run, and from what they answer. What
 differs from Redis is in [compatibility.md](compatibility.md), what quorums are in [quorums.md](quorums.md).
 
-Linearizable keyspaces over Raft offer all of these but `MIGRATE`. The last two columns say what the others do: those whose versions
-stand side by side (`REPLICATION quorum`), and those whose keys are registers (`REPLICATION abd`). Both hold strings. A
-letter is why not:
+Linearizable keyspaces over Raft offer all of these but `MIGRATE`. The last two columns say what the others do:
+those whose versions stand side by side (`REPLICATION quorum`), and those whose keys are registers
+(`REPLICATION abd`). Both hold strings. A letter is why not:
 
 ";
 

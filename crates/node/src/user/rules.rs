@@ -163,9 +163,8 @@ impl Rights {
         let spec = data::lookup(name.as_bytes());
         // Of a command with subcommands some may be allowed and others not, whatever holds for its bare name.
         let says_more = |spec: &data::Spec| {
-            sub.is_empty() && !spec.subs.is_empty()
-                || self.may_run(spec, sub.as_bytes(), stdx::Edition::NEWEST)
-                    != rule.starts_with('+')
+            let differs = |by| self.may_run(spec, sub.as_bytes(), by) != rule.starts_with('+');
+            sub.is_empty() && !spec.subs.is_empty() || stdx::Edition::ALL.into_iter().any(differs)
         };
         if spec.is_none_or(says_more) {
             self.commands.push(rule.into());

@@ -8,7 +8,7 @@ use crate::commands::{at_least, integer, syntax};
 use crate::value::{Id, Pending};
 use crate::view::{View, Writer};
 use core::ops::ControlFlow;
-use stdx::Mutant;
+use stdx::{Edition, Mutant};
 use wire::resp::{Args, Reply};
 
 fn no_group(args: &Args) -> Reply {
@@ -242,7 +242,9 @@ fn claim_named(
         Claimed::Gone | Claimed::Not => None,
     });
     // Only to weigh them: one that is named twice may not be idle the second time.
-    listed(&db.view(), given)?;
+    if db.view().edition() >= Edition::Seventh {
+        listed(&db.view(), given)?;
+    }
     edit_for(db, key, (claim.group, claim.consumer), |stream| {
         let mut group = stream.group(claim.group).expect("looked up before");
         let mut changed = last > group.last;

@@ -187,6 +187,15 @@ fn time_goes_back_only_when_all_that_was_due_is_gone_and_no_further_than_two_clo
     pair.now = WallClock(0);
     assert!(pair.apply(Operation::Rewind { to: second })[0].is_error());
     (0..4).for_each(|_| _ = pair.apply(Operation::Tick));
+    let session = Some(Session { node: NodeId(2), life: 1, sequence: 1, low_water: 0 });
+    let operation = Operation::Wait { args: args("BLPOP q 5"), over: Vec::new() };
+    let body = Body { session, epoch: 0, operation };
+    let mut entry = Proposal { stamp: second, seed: 1, limit: MIB, edition: pair.edition, body };
+    let mut waited = pair.replay.clone();
+    waited.apply(waited.applied() + 1, &entry);
+    entry.body = Body { session: None, epoch: 0, operation: Operation::Rewind { to: second } };
+    waited.apply(waited.applied() + 1, &entry);
+    assert_eq!(waited.next_timeout(), Some(6_000));
     let near = WallClock(hour.0 - second.0);
     for (now, to, then) in
         [(second, near, hour), (near, second, hour), (WallClock(0), second, second)]
