@@ -28,7 +28,7 @@ impl Node {
         if is_ours {
             self.resolve(now, asker.number, outcome, out);
         } else if group.raft.is_leading() {
-            self.send_answer(id, asker, outcome, out);
+            self.send_back(now, (id, asker, true), outcome, out);
         }
     }
 
@@ -55,13 +55,14 @@ impl Node {
         if asker.node == self.identity.node {
             self.resolve(now, asker.number, outcome, out);
         } else {
-            self.send_back(now, (id, asker), outcome, out);
+            self.send_back(now, (id, asker, false), outcome, out);
         }
     }
 
     /// Another node's gateway asks for a write.
     pub(crate) fn forwarded_write(
         &mut self,
+        now: Now,
         id: GroupId,
         from: NodeId,
         body: Body,
@@ -75,6 +76,9 @@ impl Node {
         let name = (session.node, session.life, session.sequence);
         if self.groups.get(&id).is_some_and(|group| group.forwarded.contains(&name)) {
             return; // A retry of what is in the log already: its answer comes when it is applied.
+        }
+        if self.freight.carries(now, asker) {
+            return; // Its answer is on its way.
         }
         match self.groups.get(&id) {
             Some(group) if group.raft.is_leading() => {

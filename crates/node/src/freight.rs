@@ -1,11 +1,12 @@
-//! Long requests to a leader, and long answers to reads, take turns on their link
+//! Long requests to a leader, and long answers, take turns on their link
 //! (docs/decisions/2027-01-02-freight.md).
 //!
 //! Sent at once they would stand ahead of heartbeats, be late, be asked for again, and so fill the link with copies.
 //! Here each waits until the link's [`Meter`] has room, and is not repeated while it waits or travels. A request that
 //! waits has not left this node: if its time runs out, it is known not to be done.
 //!
-//! Nothing here bears on safety: to gateways and groups it is a network that delays, reorders and loses.
+//! Nothing here bears on safety: to gateways and groups it is a network that delays, reorders and loses. But it
+//! drops no answer to a write, which may hold the only copy of what was popped: one that cannot wait goes out of turn.
 
 use crate::group::Asker;
 use crate::message::GroupId;
@@ -20,7 +21,7 @@ use stdx::{Duration, Instant, NodeId, Now, Timers};
 const LONG: usize = 16 << 10;
 /// However fast a link is, no more is let onto it: the machine drops messages at four times as much.
 const ON_LINK: u64 = 16 << 20;
-/// Beyond so many bytes that wait for one link, answers are lost. Requests are their clients', and bounded there.
+/// Beyond so many bytes that wait for one link, no answer joins. Requests are their clients', and bounded there.
 const IN_LINE: u64 = 256 << 20;
 /// A gateway leaves a group no more unanswered than this part of `snapshot_bytes`: a quarter of the backlog beyond
 /// which the leader drops writes.
@@ -38,6 +39,7 @@ struct Load {
     /// Since when it waits; once it has left, since when it travels.
     since: Instant,
     answer: Option<Outcome>,
+    answers_write: bool,
 }
 
 /// What waits for one link, and what is on it.
@@ -142,15 +144,23 @@ impl Node {
             return self.send_at_once(now, number, to, out);
         };
         self.freight.unanswered.remove(&asker);
-        let load = Load { asker, group, to, bytes: bytes as u64, since: now.mono, answer: None };
+        let load = Load {
+            asker,
+            group,
+            to,
+            bytes: bytes as u64,
+            since: now.mono,
+            answer: None,
+            answers_write: false,
+        };
         self.line_up(hop, load);
     }
 
-    /// Answers another node's read; at length in its turn, and once.
+    /// Answers another node; at length in its turn, and once.
     pub(crate) fn send_back(
         &mut self,
         now: Now,
-        (group, asker): (GroupId, Asker),
+        (group, asker, answers_write): (GroupId, Asker, bool),
         outcome: Outcome,
         out: &mut Effects<Node>,
     ) {
@@ -164,7 +174,12 @@ impl Node {
         let held = self.freight.lanes.get(&hop).map_or(0, |it| it.held);
         if held < IN_LINE && !self.freight.carries(now, asker) {
             let (to, bytes, answer) = (asker.node, weight as u64, Some(outcome));
-            self.line_up(hop, Load { asker, group, to, bytes, since: now.mono, answer });
+            self.line_up(
+                hop,
+                Load { asker, group, to, bytes, since: now.mono, answer, answers_write },
+            );
+        } else if held >= IN_LINE && answers_write {
+            self.send_answer(group, asker, outcome, out);
         }
     }
 
@@ -199,7 +214,7 @@ impl Node {
     }
 
     /// Forgets what is too old, was on a link that broke, or is for one that is gone around.
-    fn clear_lane(&mut self, now: Now, hop: NodeId, lane: &mut Lane, out: &Effects<Node>) {
+    fn clear_lane(&mut self, now: Now, hop: NodeId, lane: &mut Lane, out: &mut Effects<Node>) {
         let carried = out.link(hop).unwrap_or_default().carried;
         let has_broken = carried < core::mem::replace(&mut lane.carried, carried);
         let is_astray = |load: &Load| self.via(load.to).unwrap_or(load.to) != hop;
@@ -208,6 +223,11 @@ impl Node {
             lane.travelling.iter().filter(|it| has_broken || is_astray(it)).cloned().collect();
         while lane.line.front().is_some_and(|it| is_old(it) || is_astray(it)) {
             lost.extend(lane.take(0));
+        }
+        for load in lost.iter_mut().filter(|it| it.answers_write) {
+            if let Some(outcome) = load.answer.take() {
+                self.send_answer(load.group, load.asker, outcome, out);
+            }
         }
         lost.retain(|it| self.counts(it));
         lost.iter().for_each(|it| self.freight.forget(it.asker));

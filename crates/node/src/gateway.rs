@@ -321,6 +321,8 @@ pub(crate) struct Op {
     pub(crate) asked: Option<NodeId>,
     /// Its group has it among those who wait for an element.
     pub(crate) waits: bool,
+    /// When its group said first that it does not remember the answer.
+    pub(crate) forgotten: Option<Instant>,
 }
 
 /// Who waits for a request.

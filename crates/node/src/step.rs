@@ -186,7 +186,7 @@ impl Node {
                 self.hand(now, (from, epoch, ticket), question, out);
             }
             Content::Handed { ticket, given } => self.handed(now, (from, ticket), given, out),
-            Content::Write { group, body } => self.forwarded_write(group, from, body, out),
+            Content::Write { group, body } => self.forwarded_write(now, group, from, body, out),
             Content::Read { group, ticket, body } => {
                 let asker = Asker { node: from, life: packet.life, number: ticket };
                 self.start_read(now, group, (asker, false), body, out);

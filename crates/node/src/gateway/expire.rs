@@ -1,6 +1,6 @@
 //! Requests whose time is over: each command hears whether it may have been done, and what was missing.
 
-use super::{Busy, Counters, What};
+use super::{Busy, Counters, Op, What};
 use crate::api::ConnId;
 use crate::message::GroupId;
 use crate::quorum::Fate;
@@ -115,15 +115,15 @@ impl Node {
         let mut sent =
             matches!(busy.what, What::Decide { .. } | What::Gone { .. } | What::Known { .. });
         let mut group = busy.parts.first().map_or(0, |part| part.group);
-        let mut is_waiting = false;
+        let mut open = None;
         for part in &busy.parts {
             let Some(op) = part.op.and_then(|number| self.forget(number)) else {
                 sent = true; // Answered: if it was a write, it was done.
                 continue;
             };
             sent |= op.sent;
-            is_waiting |= op.waits;
             group = op.group;
+            open = Some(op);
         }
         if self.config.planted.is(Mutant::ExpireSilently) {
             return;
@@ -140,7 +140,7 @@ impl Node {
             self.gateway.ready.push_back(id);
             return;
         }
-        let reason = self.why_late(now, &busy.what, group, is_waiting);
+        let reason = self.why_late(now, &busy.what, group, open.as_ref());
         let atomic = matches!(busy.what, What::Exec { .. });
         let lenient = self.config.planted.is(Mutant::NoQuorumOnTimeout);
         let any_write = !matches!(
@@ -159,8 +159,8 @@ impl Node {
         self.gateway.ready.push_back(id);
     }
 
-    /// What a request was missing; `is_waiting` if its group had it wait for an element.
-    fn why_late(&self, now: Now, what: &What, group: GroupId, is_waiting: bool) -> String {
+    /// What a request was missing, of which a part may have been `open`.
+    fn why_late(&self, now: Now, what: &What, group: GroupId, open: Option<&Op>) -> String {
         let between = self.catalog().reshards().next().map(|(keyspace, _)| &keyspace.name);
         match (what, between) {
             (What::Epoch { .. }, Some(name)) => {
@@ -177,7 +177,10 @@ impl Node {
                 "keyspace {name} is gone once a majority of each partition has closed it; if nodes are lost for \
                  good, drop it WITHOUT them"
             ),
-            _ if is_waiting
+            _ if open.is_some_and(|op| op.forgotten.is_some()) => {
+                "the first was lost, and is not kept".into()
+            }
+            _ if open.is_some_and(|op| op.waits)
                 && self
                     .groups
                     .get(&group)

@@ -71,8 +71,20 @@ impl Node {
         let reads_here = |id| self.gateway.conns.get(&id).is_some_and(|conn| conn.read_here);
         let here = !write && author.is_some_and(reads_here);
         let (sent, appended, tried, asked, waits) = (false, None, None, None, false);
-        let op =
-            Op { group, owner, write, here, epoch, operation, sent, appended, tried, asked, waits };
+        let op = Op {
+            group,
+            owner,
+            write,
+            here,
+            epoch,
+            operation,
+            sent,
+            appended,
+            tried,
+            asked,
+            waits,
+            forgotten: None,
+        };
         self.gateway.ops.insert(number, op);
         if write {
             self.gateway.writes.open(number, &self.gateway.ops[&number]);
@@ -263,6 +275,9 @@ impl Node {
 
     /// Longer for a leader that is far, or whose link is full: copies would fill it more. One more try is left.
     fn patience_with(&self, now: Now, op: &Op) -> Duration {
+        if op.forgotten.is_some() {
+            return self.config.request_timeout;
+        }
         let leader = self.groups.get(&op.group).and_then(|it| it.leader_node());
         let leader = leader.or_else(|| self.hints.get(&op.group).copied());
         let leader = leader.filter(|it| self.alive.is_heard(now, *it, self.config.election.1));
@@ -361,6 +376,14 @@ impl Node {
                 self.gateway.ops.get_mut(&number)
         {
             *begun = true; // The next leader, or the retry, asks how it has ended.
+            return;
+        }
+        if outcome == Outcome::Forgotten
+            && let Some(op @ Op { owner: Owner::Conn(..), .. }) = self.gateway.ops.get_mut(&number)
+            && now.mono < *op.forgotten.get_or_insert(now.mono) + self.config.request_timeout
+        {
+            // The answer to a retry is short. The first may yet come, from an earlier leader or the replica here.
+            (op.appended, op.tried) = (None, op.forgotten);
             return;
         }
         let answered = self.gateway.take_answered(now, number, outcome);

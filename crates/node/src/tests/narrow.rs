@@ -578,3 +578,45 @@ fn what_was_written_during_a_snapshot_is_kept_until_its_follower_has_it() {
     let counts = [Planted::NONE, Planted::one(stdx::Mutant::CompactBehindTransfer)].map(snapshots);
     assert!(counts[0] == 1 && counts[1] > 2, "{counts:?}");
 }
+
+/// So many clients of the third node, which has no replica, take an element that is too long to be remembered.
+fn popping(clients: u64, line: &str) -> Cluster {
+    let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+    cluster.does("KEYSPACE MOVE k0 TO 1,2");
+    (0..clients).for_each(|_| cluster.run(0, &format!("RPUSH k0:q {}", "v".repeat(20_000))));
+    cluster.pass(3_000);
+    cluster.link();
+    cluster.crowd(2, clients, line);
+    cluster
+}
+
+#[test]
+fn what_is_popped_takes_its_turn_and_arrives_though_the_next_leader_has_forgotten_it() {
+    for line in ["LPOP k0:q", "BLPOP k0:q 0"] {
+        let mut cluster = popping(30, line);
+        cluster.pass(500);
+        cluster.does("KEYSPACE LEADER k0 TO 2");
+        cluster.pass(4_000);
+        assert_eq!(cluster.heard[2].matches("$20000").count(), 30, "{line}");
+        assert!(cluster.link().longest / RATE < 300, "{line}");
+    }
+}
+
+#[test]
+fn what_is_popped_is_not_dropped_for_having_waited_long() {
+    let mut cluster = popping(80, "BLPOP k0:q 0");
+    cluster.pass(10_000);
+    assert_eq!(cluster.heard[2].matches("$20000").count(), 80);
+}
+
+#[test]
+fn a_long_answer_that_is_lost_with_its_link_is_said_to_be() {
+    for line in ["LPOP k0:q", "BLPOP k0:q 0"] {
+        let mut cluster = popping(1, line);
+        cluster.pass(60);
+        *cluster.link() = Narrow::default();
+        cluster.pass(7_000);
+        let said = &cluster.heard[2];
+        assert!(said.starts_with("-UNKNOWN") && said.contains("was lost"), "{said}");
+    }
+}
