@@ -71,9 +71,7 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
             let shown = client.ask(&words.collect::<Vec<_>>())?;
             rows(&shown).iter().for_each(|row| out::line(format_args!("{row}")));
         }
-        KeyspaceVerb::Show { name } => {
-            show(&mut client, name)?;
-        }
+        KeyspaceVerb::Show { name } => show(&mut client, name)?,
     }
     Ok(())
 }

@@ -249,12 +249,10 @@ impl Machine {
             (State::Keyspace(keys), Operation::Load(load)) => {
                 Outcome::Done(vec![keys.load(index, load, &mut self.time)])
             }
-            (State::Keyspace(keys), Operation::Batch(items) | Operation::BatchFull(items))
-                if keys.is_partial(planted) =>
-            {
-                Outcome::Done(vec![crate::restore::partial(); items.len()])
-            }
             (State::Keyspace(keys), Operation::Batch(items) | Operation::BatchFull(items)) => {
+                if keys.is_partial(planted) {
+                    return Outcome::Done(vec![crate::restore::partial(); items.len()]);
+                }
                 let full = matches!(operation, Operation::BatchFull(_));
                 let replies = keys.batch(cx, (portion.of(items), full), &mut self.published, stage);
                 Outcome::Done(portion.answer(operation, replies))

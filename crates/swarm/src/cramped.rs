@@ -3,7 +3,8 @@
 use crate::moves::now_and_then;
 use crate::plan::Request;
 use crate::setup::{Draw, Options, Setup, Workload};
-use stdx::{NodeId, Prng};
+use sim::Fault;
+use stdx::{Duration, NodeId, Prng};
 
 /// The operator's number among the clients; even, for who is odd may read from replicas.
 const OPERATOR: u64 = 66;
@@ -30,18 +31,23 @@ pub(crate) fn zone(config: &node::Config, node: NodeId) -> String {
     }
 }
 
-/// Leaders are called to a zone; founders are replaced by newcomers, which is refused unless they are silent.
-pub(crate) fn requests(draw: &Draw, prng: Prng) -> Vec<Request> {
+/// Leaders are called to a zone. Founders that crash are replaced by newcomers, if they are silent for long enough.
+pub(crate) fn requests(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng) -> Vec<Request> {
     let (founders, nodes) = (draw.setup.node.members.len() as u64, draw.setup.world.nodes);
-    now_and_then(draw, OPERATOR, prng, |prng| {
-        let line = match founders < nodes && prng.chance(3, 4) {
-            true => format!(
-                "NODE REPLACE {} BY {}",
-                prng.range(1, founders),
-                prng.range(founders + 1, nodes)
-            ),
-            false => format!("KEYSPACE ALTER default ZONE zone{}", prng.below(3)),
+    let mut all = now_and_then(draw, OPERATOR, prng.fork(1), |prng| {
+        format!("KEYSPACE ALTER default ZONE zone{}", prng.below(3)).split(' ').collect()
+    });
+    for (at, fault) in faults.iter().filter(|_| founders < nodes) {
+        let (Fault::Crash(node) | Fault::CrashStop(node) | Fault::FailStop(node)) = fault else {
+            continue;
         };
-        line.split(' ').collect()
-    })
+        for timeouts in (1..8).filter(|_| node.0 <= founders) {
+            let line = format!("NODE REPLACE {node} BY {}", prng.range(founders + 1, nodes));
+            let (at, commands) =
+                (*at + draw.setup.node.election.1 * timeouts, vec![line.split(' ').collect()]);
+            all.push(Request { at, client: OPERATOR, db: 0, commands });
+        }
+    }
+    all.retain(|it| it.at < draw.setup.length);
+    all
 }

@@ -89,7 +89,7 @@ impl Plan {
         }
         if options.cramped {
             crate::cramped::cramp(&mut draw.setup, &mut prng.fork(16));
-            requests.extend(crate::cramped::requests(&draw, prng.fork(17)));
+            requests.extend(crate::cramped::requests(&draw, &faults, prng.fork(17)));
         }
         requests.sort_by_key(|request| request.at);
         Plan { seed, setup: draw.setup, faults, requests }

@@ -595,8 +595,9 @@ fn what_is_popped_takes_its_turn_and_arrives_though_the_next_leader_has_forgotte
     for line in ["LPOP k0:q", "BLPOP k0:q 0"] {
         let mut cluster = popping(30, line);
         cluster.pass(500);
-        cluster.does("KEYSPACE LEADER k0 TO 2");
+        cluster.ask(0, "KEYSPACE LEADER k0 TO 2");
         cluster.pass(4_000);
+        assert_eq!(cluster.leaders().values().last(), Some(&1));
         assert_eq!(cluster.heard[2].matches("$20000").count(), 30, "{line}");
         assert!(cluster.link().longest / RATE < 300, "{line}");
     }
