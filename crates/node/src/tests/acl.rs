@@ -37,6 +37,7 @@ fn a_user_is_told_by_its_rules() {
             "off ~app:* %R~ro:* %W~wo:* ~rw resetchannels &news.* -@all",
         ),
         ("+@all -@admin", "off resetchannels +@all -@admin"),
+        ("+@write -eval", "off resetchannels -@all +@write -eval"), // For older nodes.
         ("-@all +get +get -get", "off resetchannels -@all"),
         ("+@read -get +GET", "off resetchannels -@all +@read"),
         ("+client|id +client", "off resetchannels -@all +client"),

@@ -22,6 +22,8 @@ pub(super) struct Cluster {
     pub(super) delays: Vec<u64>,
     /// In milliseconds.
     now: u64,
+    /// By so many all wall clocks are ahead.
+    pub(super) ahead: u64,
     answers: usize,
     asked: u64,
     /// If there are any, only nodes of the same side hear each other.
@@ -56,6 +58,7 @@ impl Cluster {
             writes: (0..size).map(|_| None).collect(),
             delays: vec![0; size],
             now: 1,
+            ahead: 0,
             answers: 0,
             asked: 0,
             sides: Vec::new(),
@@ -75,7 +78,7 @@ impl Cluster {
 
     pub(super) fn time(&self) -> Now {
         let mono = Instant(self.now * 1_000_000);
-        Now { mono, wall: WallClock(1_000_000 + self.now * 1_000), ..Now::default() }
+        Now { mono, wall: WallClock(1_000_000 + (self.now + self.ahead) * 1_000), ..Now::default() }
     }
 
     pub(super) fn start(&mut self, n: usize) {

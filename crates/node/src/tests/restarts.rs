@@ -109,3 +109,30 @@ fn a_move_from_a_dead_node_makes_no_other_unready() {
     cluster.crash(0);
     cluster.start_until_ready(0);
 }
+
+#[test]
+fn while_time_stands_still_what_is_due_is_removed_and_no_write_undoes_a_rewind() {
+    const DAY: u64 = 86_400_000;
+    let mut cluster = Cluster::new(3, config);
+    (0..200).for_each(|n| cluster.does(&format!("SET k{n} v EX 600")));
+    let is_ahead = |it: &Cluster| {
+        (0..3).any(|n| it.core(n).groups[&crate::DEFAULT_GROUP].machine.time().millis() > DAY)
+    };
+    for ahead in [DAY, 0] {
+        (0..3).for_each(|n| cluster.crash(n));
+        cluster.ahead = ahead;
+        (0..3).for_each(|n| cluster.start(n));
+        assert!((0..5_000).any(|_| {
+            cluster.pass(1);
+            is_ahead(&cluster)
+        }));
+    }
+    cluster.pass(10_000);
+    assert!(is_ahead(&cluster));
+    cluster.delays = vec![20; 3];
+    cluster.ask(0, "KEYSPACE REWIND default");
+    cluster.pass(12);
+    cluster.ask(1, &format!("SET a {}", "v".repeat(100_000))); // So long that it waits for no other round.
+    cluster.pass(1_000);
+    assert!(!is_ahead(&cluster), "{}", cluster.heard[0]);
+}
