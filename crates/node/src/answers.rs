@@ -28,7 +28,11 @@ impl Node {
         if is_ours {
             self.resolve(now, asker.number, outcome, out);
         } else if group.raft.is_leading() {
-            self.send_back(now, (id, asker, true), outcome, out);
+            let has_replica = group.full_nodes().any(|node| node == asker.node);
+            match has_replica {
+                true => self.send_answer(id, asker, outcome, out), // If it is lost, the replica there has it.
+                false => self.send_back(now, (id, asker, true), outcome, out),
+            }
         }
     }
 

@@ -5,8 +5,8 @@
 //! Here each waits until the link's [`Meter`] has room, and is not repeated while it waits or travels. A request that
 //! waits has not left this node: if its time runs out, it is known not to be done.
 //!
-//! Nothing here bears on safety: to gateways and groups it is a network that delays, reorders and loses. But it
-//! drops no answer to a write, which may hold the only copy of what was popped: one that cannot wait goes out of turn.
+//! Nothing here bears on safety: to gateways and groups it is a network that delays, reorders and loses. But
+//! the answer to a write may hold the only copy of what was popped: it goes first, and out of turn if it cannot wait.
 
 use crate::group::Asker;
 use crate::message::GroupId;
@@ -75,6 +75,14 @@ impl Freight {
         self.under_way.get(asker).is_some_and(|until| now.mono < until)
     }
 
+    /// Whether answers to writes wait or travel.
+    pub(crate) fn owes(&self) -> bool {
+        self.lanes
+            .values()
+            .flat_map(|it| it.line.iter().chain(&it.travelling))
+            .any(|it| it.answers_write)
+    }
+
     /// It was refused or lost: another copy may go.
     pub(crate) fn forget(&mut self, asker: Asker) {
         self.under_way.set(asker, None);
@@ -108,6 +116,9 @@ impl Lane {
         long: Duration,
         may_go: impl Fn(&Load) -> bool,
     ) -> Option<Load> {
+        if let Some(at) = self.line.iter().position(|it| it.answers_write) {
+            return self.take(at);
+        }
         let oldest = self.line.iter().position(&may_go)?;
         let is_late = now.since(self.line[oldest].since) > long;
         self.take(if is_late { self.line.iter().rposition(may_go)? } else { oldest })

@@ -352,9 +352,11 @@ impl Node {
     }
 
     /// Whether a group that it hands over for [`crate::Request::Resign`] has no new leader yet: that may need its vote.
+    /// Or answers to writes have not left.
     pub fn is_resigning(&self) -> bool {
         let mut handed = self.leaders.tried.keys().filter_map(|id| self.groups.get(id));
-        self.leaders.resigned && handed.any(|group| group.is_between_leaders())
+        self.leaders.resigned
+            && (handed.any(|group| group.is_between_leaders()) || self.freight.owes())
     }
 
     /// A peer says how it fares.

@@ -190,7 +190,11 @@ impl Node {
 
     /// Whether that request waits. It hears `reply`, unless it is served first.
     fn end_wait(&mut self, now: Now, number: u64, reply: Reply, out: &mut Effects<Node>) -> bool {
-        let Some(op) = self.gateway.ops.get(&number).filter(|op| op.waits) else { return false };
+        let Some(op) =
+            self.gateway.ops.get(&number).filter(|op| op.waits && op.forgotten.is_none())
+        else {
+            return false;
+        };
         let operation =
             Operation::Unblock { asker: self.asker(number), outcome: Outcome::Done(vec![reply]) };
         self.request(now, op.group, (Owner::Nobody, true, operation), out);

@@ -100,7 +100,8 @@ impl Node {
         let op = self.gateway.take(number)?;
         self.gateway.waits.given_up(number, &op);
         let fences = !self.config.planted.is(Mutant::OvertakeUnknown);
-        if fences && op.write && op.sent && !self.quorums.holds(op.group) {
+        if fences && op.write && op.sent && op.forgotten.is_none() && !self.quorums.holds(op.group)
+        {
             self.gateway.writes.fence(op.group, number);
         }
         Some(op)
@@ -185,7 +186,10 @@ impl Node {
     /// At a retry, or to a new leader. Not a wait whose client has gone meanwhile: it would take the next push along.
     fn submit_late(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         self.hang_up_if_ended(number, out);
-        self.submit(now, number, out);
+        match self.gateway.ops.get(&number).is_some_and(|op| op.forgotten.is_some()) {
+            true => self.resolve(now, number, Outcome::Forgotten, out), // No leader would say more.
+            false => self.submit(now, number, out),
+        }
     }
 
     /// Sends the writes that were held behind one that was given up.
@@ -275,9 +279,6 @@ impl Node {
 
     /// Longer for a leader that is far, or whose link is full: copies would fill it more. One more try is left.
     fn patience_with(&self, now: Now, op: &Op) -> Duration {
-        if op.forgotten.is_some() {
-            return self.config.request_timeout;
-        }
         let leader = self.groups.get(&op.group).and_then(|it| it.leader_node());
         let leader = leader.or_else(|| self.hints.get(&op.group).copied());
         let leader = leader.filter(|it| self.alive.is_heard(now, *it, self.config.election.1));
@@ -383,7 +384,7 @@ impl Node {
             && now.mono < *op.forgotten.get_or_insert(now.mono) + self.config.request_timeout
         {
             // The answer to a retry is short. The first may yet come, from an earlier leader or the replica here.
-            (op.appended, op.tried) = (None, op.forgotten);
+            self.gateway.writes.close(op.group, number);
             return;
         }
         let answered = self.gateway.take_answered(now, number, outcome);

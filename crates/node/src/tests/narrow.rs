@@ -621,3 +621,16 @@ fn a_long_answer_that_is_lost_with_its_link_is_said_to_be() {
         assert!(said.starts_with("-UNKNOWN") && said.contains("was lost"), "{said}");
     }
 }
+
+#[test]
+fn what_is_popped_goes_before_reads_and_before_its_node_stops() {
+    let mut cluster = popping(40, "LINDEX k0:q 0");
+    cluster.pass(100);
+    cluster.ask(2, "LPOP k0:q 5");
+    cluster.pass(20);
+    cluster.nodes[0].as_mut().unwrap().0.request(Request::Resign).unwrap();
+    cluster.pass(300);
+    assert!(cluster.core(0).is_resigning());
+    cluster.pass(1_000);
+    assert!(cluster.heard[2].contains("*5") && !cluster.core(0).is_resigning());
+}

@@ -116,7 +116,7 @@ fn while_time_stands_still_what_is_due_is_removed_and_no_write_undoes_a_rewind()
     let mut cluster = Cluster::new(3, config);
     (0..200).for_each(|n| cluster.does(&format!("SET k{n} v EX 600")));
     let is_ahead = |it: &Cluster| {
-        (0..3).any(|n| it.core(n).groups[&crate::DEFAULT_GROUP].machine.time().millis() > DAY)
+        (0..3).any(|n| it.core(n).groups[&DEFAULT_GROUP].machine.time().millis() > DAY)
     };
     for ahead in [DAY, 0] {
         (0..3).for_each(|n| cluster.crash(n));
