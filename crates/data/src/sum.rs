@@ -108,9 +108,8 @@ impl Sum {
         }
     }
 
-    /// The scan has met an entry.
-    pub(crate) fn met(&mut self, key: &[u8], entry: &Entry) {
-        let weight = self.weigh(key, entry);
+    /// The scan has met an entry of this weight.
+    pub(crate) fn met(&mut self, weight: u64) {
         self.part = self.part.wrapping_add(weight);
     }
 

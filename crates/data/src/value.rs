@@ -7,10 +7,12 @@
 //! | `dict` | elements by a key of their own: the fields of a hash, the members of a set |
 //! | `hash`, `set`, `sorted`, `list`, `stream` | the five types |
 //! | `parts` | a collection as bytes, whole or in parts |
+//! | `audit` | whether a large one is what its digest says |
 //!
 //! A collection's form follows from the commands that made it, as in Redis, and is kept by snapshots: the order of
 //! what HGETALL answers is the same on every replica.
 
+mod audit;
 mod dict;
 mod hash;
 mod list;
@@ -21,6 +23,7 @@ mod sorted;
 pub(crate) mod stream;
 pub(crate) mod tree;
 
+pub(crate) use audit::Audit;
 pub use hash::Hash;
 pub use list::List;
 pub use set::Set;

@@ -63,8 +63,7 @@ pub(crate) struct Census {
     pub(crate) unsettled: BTreeSet<GroupId>,
     /// Groups that have not caught up since the node started (`readiness`).
     pub(crate) behind: BTreeMap<GroupId, Option<crate::readiness::Goal>>,
-    /// The group that the scan of `compare` comes to next.
-    pub(crate) scanned: GroupId,
+    pub(crate) scan: crate::compare::Scan,
 }
 
 /// What the census has noted of one group.

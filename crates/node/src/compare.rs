@@ -16,6 +16,7 @@
 //! tells the leader, who would not ask again while nothing is written.
 
 mod rebuild;
+mod scan;
 mod vetting;
 
 use crate::api::Event;
@@ -27,15 +28,12 @@ use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, BTreeSet};
 use protocol::{Effects, Input};
 use rebuild::Rebuild;
-use stdx::{Duration, Mutant, NodeId, Now};
+pub(crate) use scan::Scan;
+use stdx::{Duration, NodeId, Now};
 use vetting::Vetting;
 
 /// How often replicas are compared.
 pub(crate) const PERIOD: Duration = Duration::from_secs(10);
-/// How many keys of each group a period's slice of the scan looks at.
-const SLICE: usize = 10_000;
-/// At how many groups.
-const GROUPS: usize = 8;
 
 /// What a group knows about its replicas being equal.
 #[derive(Clone, Debug, Default)]
@@ -64,7 +62,7 @@ impl Node {
     /// A period is over.
     pub(crate) fn compare(&mut self, now: Now, out: &mut Effects<Node>) {
         self.timers.set(Timer::Compare, Some(now.mono + PERIOD));
-        self.check_sums(out);
+        self.begin_scan(now, out);
         self.save_users(out); // If something was in the way.
         // Only those of which something is new since all replicas were equal.
         for id in core::mem::take(&mut self.census.unsettled) {
@@ -81,26 +79,6 @@ impl Node {
             if self.groups.get(&id).is_some_and(|group| open(group)) {
                 self.census.unsettled.insert(id);
             }
-        }
-    }
-
-    /// Goes on with the scan: some keys of some groups, those that come after where it ended the last time.
-    fn check_sums(&mut self, out: &mut Effects<Node>) {
-        let behind = self.groups.around(self.census.scanned);
-        let ids: Vec<GroupId> = behind.map(|(id, _)| *id).take(GROUPS).collect();
-        self.census.scanned = ids.last().map_or(0, |last| last + 1);
-        ids.into_iter().for_each(|id| self.check_sum(id, out));
-    }
-
-    fn check_sum(&mut self, id: GroupId, out: &mut Effects<Node>) {
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        self.sweep.collect(&mut group.machine); // If a view has shown it until now.
-        let Some(keys) = group.machine.keys_mut() else { return };
-        if keys.db.check_sum(SLICE) == Some(false) {
-            let keyspace = group.info.keyspace.name.clone();
-            Node::event(out, Event::SumWrong { keyspace });
-            group.compared.is_revised = !self.config.planted.is(Mutant::KeepNewSum);
-            self.census.unsettled.insert(id);
         }
     }
 

@@ -127,6 +127,8 @@ pub(crate) enum Timer {
     Pause,
     /// Replicas are compared.
     Compare,
+    /// More entries are compared with their sums.
+    Scan,
     /// To ask how large partitions are.
     Sizes,
     /// To ask again where keys over quorums change hands.

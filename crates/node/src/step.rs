@@ -265,6 +265,7 @@ impl Node {
                         self.register(now, true, out);
                     }
                 }
+                Timer::Scan => self.scan_on(now, out),
                 Timer::Handover => self.drive_handovers(now, out),
                 Timer::Reshard => self.drive_reshards(now, out),
                 Timer::Sizes => self.watch_sizes(now, out),

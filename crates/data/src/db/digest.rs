@@ -1,9 +1,22 @@
 //! What replicas compare.
 
 use super::{Db, encode};
+use crate::store::Kept;
+use crate::value::Audit;
 use core::hash::Hasher;
-use stdx::Digest;
+use stdx::{Bytes, Digest};
 use storage::Scanned;
+
+/// A key takes as long to look at as so many more bytes.
+const EACH: usize = 1 << 10;
+
+/// The large collections at the hash that the scan has just passed. It waits for them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Audits {
+    open: Vec<(Bytes, Audit)>,
+    /// What the scan says afterwards.
+    verdict: Option<bool>,
+}
 
 impl Db {
     /// The same on every replica that applied the same log.
@@ -41,29 +54,63 @@ impl Db {
         digest.finish()
     }
 
-    /// Goes on comparing the sum with what is stored, some `limit` keys a time. At the end of the table: whether it
-    /// was right; from then on it is. A table on disk is never looked through.
-    pub fn check_sum(&mut self, limit: usize) -> Option<bool> {
+    /// Goes on comparing the sum with what is stored, some `bytes` a time, and no less than one string. Says that it
+    /// was right at the end of the table; that it was wrong there, or at the end of a large collection. From then on it
+    /// is right. Not so of a table on disk, which is taken to be: its blocks have checksums.
+    pub fn check_sum(&mut self, mut bytes: usize) -> Option<bool> {
         self.remains.free(); // Also where nobody writes.
         if self.disk().is_some() {
-            return None; // Only what is in memory could be looked at; blocks on disk have checksums.
+            return Some(true);
         }
-        self.weigh_patched();
-        let mut seen = 0;
+        if let Some(audits) = self.audits.take() {
+            return self.audit(*audits, &mut bytes);
+        }
         loop {
-            let (table, sum) = (&self.table, &mut self.sum);
-            let next = match table.scan(sum.cursor(), &mut |key, entry| {
-                seen += 1;
-                sum.met(key, entry);
-            }) {
-                Scanned::Next(next) => next,
-                Scanned::End => 0,
-                Scanned::Unknown => return None,
-            };
-            let end = self.sum.reached(next);
-            if end.is_some() || seen >= limit {
-                return end;
+            let met = self.meet_next(&mut bytes);
+            let verdict = self.audit(met, &mut bytes);
+            if verdict.is_some() || bytes == 0 {
+                return verdict;
             }
         }
+    }
+
+    /// Whether [`Db::check_sum`] is amid a collection. It should go on soon: what is written over meanwhile is kept.
+    pub fn is_audited(&self) -> bool {
+        self.audits.is_some()
+    }
+
+    fn meet_next(&mut self, left: &mut usize) -> Audits {
+        let (sum, mut open) = (&mut self.sum, Vec::new());
+        let scanned = self.table.scan(sum.cursor(), &mut |key, entry| {
+            let patched = self.unweighed.keys.get(key).and_then(|key| self.table.kept(key));
+            let weight = patched.map_or_else(|| sum.weigh(key, entry), |it| it.weight);
+            sum.met(weight);
+            let audit = Audit::of(&entry.value);
+            let digested = if audit.is_some() { 0 } else { entry.value.bytes_len() };
+            *left = left.saturating_sub(EACH + key.len() + digested);
+            open.extend(audit.map(|it| (Bytes::from(key), it)));
+        });
+        let next = if let Scanned::Next(next) = scanned { next } else { 0 };
+        Audits { open, verdict: sum.reached(next) }
+    }
+
+    fn audit(&mut self, mut audits: Audits, left: &mut usize) -> Option<bool> {
+        while let Some((_, audit)) = audits.open.last_mut() {
+            let Some(is_right) = audit.step(left) else {
+                self.audits = Some(Box::new(audits));
+                return None;
+            };
+            let (key, audit) = audits.open.pop().expect("just seen");
+            self.remains.add(audit.into_value());
+            _ = (0..2).all(|_| self.remains.free_one()); // Its roots: the rest is mostly shared.
+            if !is_right {
+                audits.verdict = Some(false);
+                self.table.change(&key, |Kept { entry, weight }| {
+                    entry.value.digest_anew();
+                    self.sum.reweigh(&key, entry, weight);
+                });
+            }
+        }
+        audits.verdict
     }
 }

@@ -23,7 +23,7 @@ const EACH: usize = 4 << 10;
 /// Keys that were patched since they were weighed: no part of the state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Unweighed {
-    keys: BTreeSet<Bytes>,
+    pub(super) keys: BTreeSet<Bytes>,
     bytes: usize,
 }
 
@@ -66,8 +66,8 @@ impl Db {
         self.unweighed.keys.iter().fold(self.sum.all(), |sum, key| sum.wrapping_add(self.owed(key)))
     }
 
-    /// Brings the weights that are kept, and their sum, up to date.
-    pub(super) fn weigh_patched(&mut self) {
+    /// Brings the weights that are kept, and their sum, up to date: until then each [`Db::sum`] digests the patched.
+    pub fn weigh_patched(&mut self) {
         for key in core::mem::take(&mut self.unweighed).keys {
             let owed = self.owed(&key);
             if owed != 0 {

@@ -52,7 +52,7 @@ fn a_value_is_written_over_in_place_unless_somebody_has_it() {
     db.thaw();
     run(&mut db, at(1, 5), "set k longer");
     assert_eq!(&**db.entry(b"k").unwrap().string().unwrap(), b"longer");
-    assert_eq!(db.check_sum(100), Some(true));
+    assert_eq!(db.check_sum(usize::MAX), Some(true));
 }
 
 #[test]

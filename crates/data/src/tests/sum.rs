@@ -29,7 +29,7 @@ fn wrong(planted: Planted, seed: u64) -> bool {
     for index in 1..4_000 {
         random(&mut db, &mut prng, index);
         if prng.chance(1, 3) {
-            let slice = 1 + prng.index(20);
+            let slice = 1 + prng.index(20_000);
             let end = db.check_sum(slice);
             ends += u64::from(end.is_some());
             wrong |= end == Some(false);
@@ -95,7 +95,7 @@ fn strings_that_are_patched_are_as_if_written_anew() {
             };
             let (cx, args) = (super::at(index, index), super::args(&line));
             match prng.below(20) {
-                0..4 => assert_ne!(db.check_sum(3), Some(false), "seed {seed}, {index}"),
+                0..4 => assert_ne!(db.check_sum(4_000), Some(false), "seed {seed}, {index}"),
                 4 => {
                     db.rehearse();
                     execute(&mut db, cx, &args);

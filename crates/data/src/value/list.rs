@@ -9,7 +9,7 @@ use super::tree::{Order, Tree, digest};
 /// A list.
 #[derive(Clone, Debug)]
 pub struct List {
-    tree: Tree<1>,
+    pub(super) tree: Tree<1>,
     /// The sum of digest i times `BASE`^i.
     print: u64,
     /// `BASE`^len: the factor of the element that comes next.
@@ -171,14 +171,22 @@ impl List {
 
     /// What these elements add to the fingerprint.
     fn print_of(&self, range: core::ops::Range<usize>) -> u64 {
-        let factors = core::iter::successors(Some(power(BASE, range.start as u64)), |it| {
-            Some(times(*it, BASE))
-        });
-        let elements = self.iter(range.start).take(range.len());
-        factors.zip(elements).fold(0, |sum, (factor, element)| plus(sum, part(factor, element)))
+        self.terms(range.start).take(range.len()).fold(0, |sum, (term, _)| plus(sum, term))
     }
 
-    fn print_anew(&mut self) {
+    /// What each from `at` on adds to it, and its length.
+    pub(super) fn terms(&self, at: usize) -> impl Iterator<Item = (u64, usize)> {
+        let factors =
+            core::iter::successors(Some(power(BASE, at as u64)), |it| Some(times(*it, BASE)));
+        factors.zip(self.iter(at)).map(|(factor, element)| (part(factor, element), element.len()))
+    }
+
+    /// The fingerprint of terms that have this `total`.
+    pub(super) fn reduce(total: u128) -> u64 {
+        (total % u128::from(PRIME)) as u64
+    }
+
+    pub(super) fn print_anew(&mut self) {
         (self.print, self.end) = (self.print_of(0..self.len()), power(BASE, self.len() as u64));
     }
 

@@ -72,14 +72,7 @@ impl Value {
     /// What a digest is made of: a large collection keeps one of its elements.
     pub(crate) fn encode_brief(&self, out: &mut Vec<u8>) {
         let Value::Collection(collection) = self else { return self.encode(out) };
-        let sum = match &**collection {
-            Collection::Hash(Hash(Dict::Large(tree))) => tree.sum(),
-            Collection::Set(Set { members: Dict::Large(tree), .. }) => tree.sum(),
-            Collection::SortedSet(SortedSet { by_member: Some(tree), .. }) => tree.sum(),
-            Collection::List(list) => list.sum(),
-            Collection::Stream(stream) => stream.sum(),
-            _ => return self.encode(out),
-        };
+        let Some(sum) = collection.kept_digest() else { return self.encode(out) };
         let (kind, form) = self.form();
         out.extend_from_slice(&[kind, VERSION, form]);
         self.len().encode(out);

@@ -12,7 +12,7 @@ const FEW: usize = 128;
 /// A sorted set. Scores are never NaN.
 #[derive(Clone, Debug)]
 pub struct SortedSet {
-    by_score: Tree<2>,
+    pub(super) by_score: Tree<2>,
     pub(crate) by_member: Option<Box<Tree<2>>>,
 }
 

@@ -22,7 +22,7 @@ use record::{ENTRIES, HEAD};
 /// A stream.
 #[derive(Clone, Debug)]
 pub struct Stream {
-    records: Tree<2>,
+    pub(super) records: Tree<2>,
 }
 
 impl Default for Stream {

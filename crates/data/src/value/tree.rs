@@ -317,6 +317,11 @@ impl<const W: usize> Tree<W> {
         self.weight.sum
     }
 
+    /// Makes that of the elements as they are.
+    pub(crate) fn sum_anew(&mut self) {
+        self.weight.sum = self.iter(0).map(|it| digest(&it)).fold(0, u64::wrapping_add);
+    }
+
     /// Puts an element before element `at`; the caller sees to the order.
     pub(crate) fn insert(&mut self, at: usize, element: &Element<'_, W>) {
         assert!(at <= self.len(), "element {at} of {}", self.len());

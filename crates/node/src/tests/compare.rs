@@ -564,3 +564,49 @@ fn a_follower_that_knows_its_clock_to_be_wrong_lets_the_leader_read() {
         assert_eq!(forwarded(&trio) > before, off.is_some());
     }
 }
+
+impl Trio {
+    /// With 40 MB under one key, or under as many as `#` stands for.
+    fn heavy(command: &str) -> Trio {
+        let roomy = |n| Config {
+            snapshot_bytes: 1 << 30,
+            chunk_bytes: 1 << 20,
+            misses: (0, 1),
+            ..config(n)
+        };
+        let mut trio = Trio::with(4 << 20, roomy);
+        for key in 0..80 {
+            trio.run(
+                0,
+                1,
+                &[&format!("{} {}", command.replace('#', &key.to_string()), "v".repeat(1 << 19))],
+            );
+        }
+        trio
+    }
+
+    /// For how many milliseconds of each of the next periods the first node is amid its scan.
+    fn scans<const N: usize>(&mut self) -> [usize; N] {
+        let mut scans = |_: &u128| {
+            self.turn();
+            !self.nodes[0].0.core().census.scan.groups.is_empty()
+        };
+        [(); N].map(|()| (0..PERIOD.as_millis()).filter(&mut scans).count())
+    }
+}
+
+/// All of them were digested in one step, and by all nodes at once.
+#[test]
+fn long_strings_are_scanned_a_few_at_a_time_and_to_the_end() {
+    let mut trio = Trio::heavy("SET k#");
+    let n = trio.follower(DEFAULT_GROUP);
+    trio.spoil(n, "k7");
+    assert_eq!(trio.scans(), [150, 150, 70]);
+    trio.period();
+    assert!(trio.told(n, REBUILT) == 1 && trio.are_equal());
+}
+
+#[test]
+fn a_long_list_is_scanned_without_a_break_and_then_left_alone() {
+    assert_eq!(Trio::heavy("RPUSH k").scans(), [390, 0, 390, 0, 0, 390]);
+}

@@ -11,3 +11,13 @@ fn elements_that_grow_where_they_stand_split_their_leaf() {
         assert!(tree.root.leaf(at.into()).0.len() <= 8, "the leaf of {at}");
     }
 }
+
+impl<const W: usize> Tree<W> {
+    /// The last bit of an element changes, and no digest hears of it.
+    pub(crate) fn flip(&mut self, at: usize) {
+        let (weight, mut parts) = (self.weight, self.get(at).map(<[u8]>::to_vec));
+        *parts[W - 1].last_mut().unwrap() ^= 1;
+        self.replace(at, &parts.each_ref().map(Vec::as_slice));
+        self.weight = weight;
+    }
+}
