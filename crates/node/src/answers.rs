@@ -1,11 +1,14 @@
 //! Gateways that ask a group which has a replica here, and what they hear.
 
+mod unclaimed;
+
 use crate::group::Asker;
 use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Outcome};
 use crate::state::Node;
 use protocol::Effects;
 use stdx::{NodeId, Now};
+pub(crate) use unclaimed::Unclaimed;
 
 impl Node {
     /// Tells the gateway what became of its write: ours directly, another's if this replica leads.
@@ -26,13 +29,20 @@ impl Node {
             return; // What it computes is nobody's answer: that of a sound leader comes.
         }
         if is_ours {
-            self.resolve(now, asker.number, outcome, out);
-        } else if group.raft.is_leading() {
-            let has_replica = group.full_nodes().any(|node| node == asker.node);
-            match has_replica {
-                true => self.send_answer(id, asker, outcome, out), // If it is lost, the replica there has it.
-                false => self.send_back(now, (id, asker, true), outcome, out),
+            return self.resolve(now, asker.number, outcome, out);
+        }
+        let outcome = match outcome {
+            Outcome::Forgotten => self.unclaimed.get(id, asker).cloned().unwrap_or(outcome),
+            _ => outcome,
+        };
+        let leads = group.raft.is_leading();
+        if group.full_nodes().all(|node| node != asker.node) {
+            self.keep_answer(now, id, asker, &outcome);
+            if leads {
+                self.send_back(now, (id, asker, true), outcome, out);
             }
+        } else if leads {
+            self.send_answer(id, asker, outcome, out); // If it is lost, the replica there has it.
         }
     }
 
@@ -87,7 +97,7 @@ impl Node {
         match self.groups.get(&id) {
             Some(group) if group.raft.is_leading() => {
                 if let Some(outcome) = group.waited(&session) {
-                    return self.send_answer(id, asker, outcome, out);
+                    return self.answer_write(now, id, asker, outcome, out);
                 }
                 if self.takes_writes(group) {
                     self.groups.get_mut(&id).expect("just seen").forwarded.insert(name);

@@ -6,7 +6,8 @@
 //! waits has not left this node: if its time runs out, it is known not to be done.
 //!
 //! Nothing here bears on safety: to gateways and groups it is a network that delays, reorders and loses. But
-//! the answer to a write may hold the only copy of what was popped: it goes first, and out of turn if it cannot wait.
+//! the answer to a write may hold the only copy of what was popped: it goes first, and is never dropped. It waits on
+//! if it is kept anyway (`answers::unclaimed`); else it goes out of turn.
 
 use crate::group::Asker;
 use crate::message::GroupId;
@@ -183,15 +184,21 @@ impl Node {
             return self.send_answer(group, asker, outcome, out);
         };
         let held = self.freight.lanes.get(&hop).map_or(0, |it| it.held);
-        if held < IN_LINE && !self.freight.carries(now, asker) {
+        let has_room = held < IN_LINE || self.is_kept(group, asker);
+        if has_room && !self.freight.carries(now, asker) {
             let (to, bytes, answer) = (asker.node, weight as u64, Some(outcome));
             self.line_up(
                 hop,
                 Load { asker, group, to, bytes, since: now.mono, answer, answers_write },
             );
-        } else if held >= IN_LINE && answers_write {
+        } else if !has_room && answers_write {
             self.send_answer(group, asker, outcome, out);
         }
+    }
+
+    /// Such an answer takes no more memory for waiting. It is not left to a retry: the next leader may lack it.
+    fn is_kept(&self, id: GroupId, asker: Asker) -> bool {
+        self.unclaimed.get(id, asker).is_some()
     }
 
     fn line_up(&mut self, hop: NodeId, load: Load) {
@@ -234,6 +241,14 @@ impl Node {
             lane.travelling.iter().filter(|it| has_broken || is_astray(it)).cloned().collect();
         while lane.line.front().is_some_and(|it| is_old(it) || is_astray(it)) {
             lost.extend(lane.take(0));
+        }
+        let waits_on = |it: &mut Load| {
+            it.answer.is_some() && !is_astray(it) && self.is_kept(it.group, it.asker)
+        };
+        for load in lost.extract_if(.., waits_on).collect::<Vec<_>>() {
+            self.freight.under_way.set(load.asker, Some(now.mono + self.config.request_timeout));
+            lane.held += load.held();
+            lane.line.push_back(Load { since: now.mono, ..load });
         }
         for load in lost.iter_mut().filter(|it| it.answers_write) {
             if let Some(outcome) = load.answer.take() {

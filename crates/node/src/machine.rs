@@ -4,7 +4,7 @@
 //! `time` is the highest stamp applied, and goes back only by `rewind`; nothing here reads another clock.
 
 pub(crate) use data::LONGEST_REPLY;
-pub(crate) use replies::BATCH_REPLIES;
+pub(crate) use replies::{BATCH_REPLIES, is_memorable, unshared};
 
 use crate::catalog::{Catalog, Change, Changed};
 use crate::group::Asker;
@@ -123,6 +123,11 @@ impl Machine {
     /// The epoch of the newest move that this group has settled.
     pub(crate) fn moved(&self) -> u64 {
         self.keys().map_or(0, |keys| keys.moved)
+    }
+
+    /// See [`Sessions::holds`].
+    pub(crate) fn remembers(&self, asker: Asker) -> bool {
+        self.sessions.holds(asker)
     }
 
     /// The keys, if this is a keyspace.

@@ -107,6 +107,7 @@ pub(crate) fn rebuild(
         pacers: Default::default(),
         swells: Vec::new(),
         freight: Default::default(),
+        unclaimed: Default::default(),
         sweep: Default::default(),
         timers: Default::default(),
         rng,

@@ -2,6 +2,7 @@
 //!
 //! Part of a group's replicated state: changed by log entries only, kept in snapshots, the same on all replicas.
 
+use crate::group::Asker;
 use crate::proposal::{Outcome, Session};
 use alloc::collections::BTreeMap;
 use stdx::{NodeId, Numbered};
@@ -95,6 +96,11 @@ impl Sessions {
         assert_eq!(window.life, session.life, "remembering for another life");
         let before = window.outcomes.insert(session.sequence, Remembered::of(outcome));
         assert!(before.is_none(), "request {} executed twice", session.sequence);
+    }
+
+    /// Whether a request was executed, and no low-water mark has passed it.
+    pub(crate) fn holds(&self, Asker { node, life, number }: Asker) -> bool {
+        self.0.get(&node).is_some_and(|it| it.life == life && it.outcomes.contains_key(&number))
     }
 
     /// The gateway has given these up: one that arrives only now is not executed.

@@ -77,6 +77,7 @@ pub struct Node {
     pub(crate) throttle: Throttle,
     pub(crate) pacers: BTreeMap<NodeId, crate::pacing::Pacer>,
     pub(crate) freight: crate::freight::Freight,
+    pub(crate) unclaimed: crate::answers::Unclaimed,
     pub(crate) sweep: crate::sweep::Sweep,
     pub(crate) timers: Timers<Timer>,
     pub(crate) rng: Prng,

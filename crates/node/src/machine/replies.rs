@@ -74,20 +74,21 @@ impl Together {
     }
 }
 
-/// What a session remembers of an outcome. Long replies are not kept: a retry of such a request, after its answer
-/// was lost, ends as unknown, and sessions stay small enough for the first chunk of a snapshot.
+/// Whether a session keeps these. Not long ones: sessions must stay small enough for the first chunk of a snapshot.
+pub(crate) fn is_memorable(replies: &[Reply]) -> bool {
+    replies.iter().map(Reply::weight).sum::<usize>() <= 16 << 10
+}
+
+/// What a session remembers of an outcome. For the others see `answers::unclaimed`.
 pub(super) fn memorable(outcome: &Outcome) -> &Outcome {
-    const KEPT: usize = 16 << 10;
     match outcome {
-        Outcome::Done(replies) if replies.iter().map(Reply::weight).sum::<usize>() > KEPT => {
-            &Outcome::Forgotten
-        }
+        Outcome::Done(replies) if !is_memorable(replies) => &Outcome::Forgotten,
         outcome => outcome,
     }
 }
 
 /// About how many bytes a clone of a reply of streams takes: it shares its strings, but not the lists of them.
-pub(super) fn unshared(reply: &Reply) -> usize {
+pub(crate) fn unshared(reply: &Reply) -> usize {
     const EACH: usize = 32;
     EACH + match reply {
         Reply::Array(items) => items.iter().map(unshared).sum(),

@@ -241,6 +241,11 @@ impl Machine {
         self.keys().filter(|_| !again)?.waiters.known(session.into())
     }
 
+    /// Whether a request has waited, and its gateway has yet to say that it knows how that ended.
+    pub(crate) fn has_waited(&self, asker: Asker) -> bool {
+        self.keys().is_some_and(|it| it.waiters.ended.contains_key(&asker))
+    }
+
     /// What a request's gateway says, by its life or in words, of others that it has made.
     pub(super) fn heed(&mut self, session: &Session, operation: &Operation) {
         let State::Keyspace(keys) = &mut self.state else { return };

@@ -128,16 +128,21 @@ fn a_group_without_a_quorum_fails_its_own_commands_alone() {
     assert_eq!(said, "-UNKNOWN :1 -CLUSTERDOWN :2 +PONG");
 }
 
-/// A group does not remember long replies for a retry.
+/// A group does not remember long replies for a retry; its replicas do, if they have room.
 #[test]
 fn a_batch_whose_answer_is_lost_is_not_done_again() {
-    let (mut cluster, holder) = with_one_abroad();
-    cluster.run(0, "SETRANGE one:long 20000 x");
-    cluster.cut = vec![(NodeId(holder as u64 + 1), NodeId(1))];
-    cluster.ask_all(0, &["INCR one:n", "INCR k:n", "GET one:long"]);
-    cluster.pass(50);
-    cluster.cut.clear();
-    assert_eq!(cluster.first_words("INCR one:n"), "-UNKNOWN :1 -CLUSTERDOWN :2");
+    for (taken, expected) in [(0, ":1 :1 $20001 x :2"), (60, "-UNKNOWN :1 -CLUSTERDOWN :2")] {
+        let (mut cluster, holder) = with_one_abroad();
+        cluster.run(0, "SETRANGE one:long 20000 x");
+        let reads = vec!["GET one:long"; taken];
+        cluster.ask_all(2, &[&["MULTI", "DEL one:room"][..], &reads, &["EXEC"]].concat());
+        cluster.pass(200);
+        cluster.cut = vec![(NodeId(holder as u64 + 1), NodeId(1))];
+        cluster.ask_all(0, &["INCR one:n", "INCR k:n", "GET one:long"]);
+        cluster.pass(50);
+        cluster.cut.clear();
+        assert_eq!(cluster.first_words("INCR one:n").replace('\0', ""), expected);
+    }
 }
 
 /// A command with other keys beside it goes by that catalog, is stale, and would be done after the next.

@@ -581,7 +581,14 @@ fn what_was_written_during_a_snapshot_is_kept_until_its_follower_has_it() {
 
 /// So many clients of the third node, which has no replica, take an element that is too long to be remembered.
 fn popping(clients: u64, line: &str) -> Cluster {
-    let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+    popping_with(8 << 20, clients, line)
+}
+
+/// Room for two such answers.
+const LITTLE: u64 = 32 << 10;
+
+fn popping_with(room: u64, clients: u64, line: &str) -> Cluster {
+    let mut cluster = Cluster::led_by_first(1, "memory", room);
     cluster.does("KEYSPACE MOVE k0 TO 1,2");
     (0..clients).for_each(|_| cluster.run(0, &format!("RPUSH k0:q {}", "v".repeat(20_000))));
     cluster.pass(3_000);
@@ -593,7 +600,7 @@ fn popping(clients: u64, line: &str) -> Cluster {
 #[test]
 fn what_is_popped_takes_its_turn_and_arrives_though_the_next_leader_has_forgotten_it() {
     for line in ["LPOP k0:q", "BLPOP k0:q 0"] {
-        let mut cluster = popping(30, line);
+        let mut cluster = popping_with(LITTLE, 30, line);
         cluster.pass(500);
         cluster.ask(0, "KEYSPACE LEADER k0 TO 2");
         cluster.pass(4_000);
@@ -605,20 +612,94 @@ fn what_is_popped_takes_its_turn_and_arrives_though_the_next_leader_has_forgotte
 
 #[test]
 fn what_is_popped_is_not_dropped_for_having_waited_long() {
+    for room in [LITTLE, 8 << 20] {
+        let mut cluster = popping_with(room, 80, "BLPOP k0:q 0");
+        cluster.pass(10_000);
+        assert_eq!(cluster.heard[2].matches("$20000").count(), 80);
+        assert!(cluster.link().bulk < 81 * 20_100, "{} bytes", cluster.link().bulk);
+        assert_eq!(cluster.link().longest / RATE > 300, room == LITTLE);
+    }
+}
+
+#[test]
+fn nor_because_it_is_kept_where_nobody_asks_any_more() {
     let mut cluster = popping(80, "BLPOP k0:q 0");
-    cluster.pass(10_000);
+    cluster.pass(500);
+    cluster.run(1, "ATOLL REBUILD k0");
+    cluster.pass(3_500);
+    cluster.ask(0, "KEYSPACE LEADER k0 TO 2");
+    cluster.pass(6_000);
+    assert_eq!((cluster.leaders().values().last(), cluster.core(1).unclaimed.bytes), (Some(&1), 0));
     assert_eq!(cluster.heard[2].matches("$20000").count(), 80);
 }
 
 #[test]
-fn a_long_answer_that_is_lost_with_its_link_is_said_to_be() {
-    for line in ["LPOP k0:q", "BLPOP k0:q 0"] {
-        let mut cluster = popping(1, line);
+fn what_is_popped_outlives_its_link_and_its_leader() {
+    for (line, crashes) in
+        ["LPOP k0:q", "BLPOP k0:q 0"].into_iter().flat_map(|it| [(it, false), (it, true)])
+    {
+        let mut cluster = popping(5, line);
         cluster.pass(60);
         *cluster.link() = Narrow::default();
+        if crashes {
+            cluster.crash(0);
+            cluster.pass(1_000);
+            cluster.start(0);
+        }
+        cluster.pass(4_000);
+        assert_eq!(cluster.heard[2].matches("$20000").count(), 5, "{line} {crashes}");
+    }
+}
+
+#[test]
+fn an_element_for_one_who_has_waited_is_kept_though_later_writes_pass_it() {
+    let mut cluster = popping(1, "BLPOP k0:later 0");
+    cluster.pass(100);
+    cluster.run(0, "LMOVE k0:q k0:later LEFT LEFT");
+    cluster.pass(60);
+    *cluster.link() = Narrow::default();
+    cluster.run(2, "SET k0:a 1");
+    cluster.does("KEYSPACE LEADER k0 TO 2");
+    cluster.pass(4_000);
+    assert!(cluster.heard[2].contains("$20000"), "{}", cluster.heard[2]);
+    // Nor does it keep theirs from going.
+    (0..5).for_each(|_| cluster.run(2, &format!("GETSET k0:a {}", "v".repeat(20_000))));
+    assert_eq!(cluster.core(1).unclaimed.bytes / 20_000, 2);
+}
+
+#[test]
+fn a_long_answer_that_is_lost_and_had_no_room_is_said_to_be() {
+    for line in ["LPOP k0:q", "BLPOP k0:q 0"] {
+        let mut cluster = popping_with(LITTLE, 3, line);
+        for _ in 0..20 {
+            cluster.pass(50);
+            *cluster.link() = Narrow::default();
+        }
         cluster.pass(7_000);
-        let said = &cluster.heard[2];
-        assert!(said.starts_with("-UNKNOWN") && said.contains("was lost"), "{said}");
+        let said =
+            ["$20000", "-UNKNOWN", "was lost"].map(|it| cluster.heard[2].matches(it).count());
+        assert_eq!(said, [2, 1, 1], "{line}");
+    }
+}
+
+#[test]
+fn answers_are_kept_until_the_next_write_of_their_gateway_a_quarantine_or_a_minute() {
+    let kept = |it: &Cluster| [0, 1].map(|n| it.core(n).unclaimed.bytes.div_ceil(20_100));
+    for (n, line, left) in [(2, "SET k0:a 1", [0, 0]), (1, "ATOLL REBUILD k0", [20, 0])] {
+        let mut cluster = popping(20, "LPOP k0:q");
+        let entries = |it: &Cluster| it.core(0).groups[&(DEFAULT_GROUP + 1)].raft.last_index();
+        let before = entries(&cluster);
+        cluster.pass(30_000);
+        assert_eq!(
+            (kept(&cluster), entries(&cluster) - before),
+            ([20, 20], 20),
+            "no retry is proposed"
+        );
+        cluster.run(n, line);
+        cluster.pass(200);
+        assert_eq!(kept(&cluster), left);
+        cluster.pass(45_000);
+        assert_eq!(kept(&cluster), [0, 0]);
     }
 }
 
