@@ -244,10 +244,10 @@ impl Node {
         self.drive(
             now,
             id,
-            Input::Request(Request::ReadHere { context: crate::readiness::CONTEXT }),
+            Input::Request(Request::AskCommit { context: crate::readiness::CONTEXT }),
             out,
         );
-        !self.groups[&id].raft.is_quiet() // A witness asks nothing.
+        true
     }
 
     /// Groups that are led here may have rested without the peer.

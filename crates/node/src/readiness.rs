@@ -1,8 +1,8 @@
 //! Whether a node that has started can stand in for another, so that the next may be stopped.
 //!
 //! To know a leader is not enough, and its heartbeats name no index beyond what the follower has. So each one asks
-//! as for a read (ReadIndex), and has caught up once it has applied that index. Once in a life: load and moves do not
-//! make readiness come and go.
+//! as for a read (ReadIndex), and has caught up once it has applied that index; a witness, once its log holds it. Once
+//! in a life: load and moves do not make readiness come and go.
 
 use crate::group::Group;
 use crate::message::GroupId;
@@ -46,13 +46,13 @@ impl Node {
         let Some(goal) = self.census.behind.get_mut(&id) else { return };
         *goal = None;
         let group = &self.groups[&id];
-        // A witness has no state to wait for; nodes without levels do not know the question.
-        if !self.is_needed(id) || group.info.is_witness() || self.level == 0 {
+        // Nodes without levels do not know the question.
+        if !self.is_needed(id) || self.level == 0 {
             self.census.behind.remove(&id);
         } else if group.raft.is_leading() {
             self.set_goal(now, id, group.raft.last_index(), out);
         } else {
-            self.drive(now, id, Input::Request(raft::Request::ReadHere { context: CONTEXT }), out);
+            self.drive(now, id, Input::Request(raft::Request::AskCommit { context: CONTEXT }), out);
         }
     }
 
@@ -62,10 +62,13 @@ impl Node {
         self.look_at_goal(now, id, out);
     }
 
-    /// A state has moved on. If it has taken long, what was written meanwhile may take long too.
+    /// A state has moved on, or a witness's log. If that has taken long, what was written meanwhile may take long too.
     pub(crate) fn look_at_goal(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         let Some(&Some(Goal { index, since })) = self.census.behind.get(&id) else { return };
-        if self.groups[&id].machine.applied() < index {
+        let Group { machine, raft, .. } = &*self.groups[&id];
+        // A witness hears of no commit while a full replica is away. A leader names only entries of its own term.
+        let holds = raft.is_a_witness() && raft.term_at(index) == Some(raft.term());
+        if machine.applied() < index && !holds {
             return;
         }
         if now.mono.since(since) > self.config.request_timeout / 2 {

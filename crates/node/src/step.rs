@@ -145,6 +145,7 @@ impl Node {
         }
         if is_witness {
             self.weigh(group);
+            self.look_at_goal(now, group, out);
         }
     }
 

@@ -58,13 +58,24 @@ impl Raft {
         context: u64,
         out: &mut Effects<Raft>,
     ) -> Handled {
+        if self.is_a_witness() && !self.config.planted.is(Mutant::WitnessServes) {
+            return self.on_read(now, context, out); // Which refuses.
+        }
+        self.on_ask_commit(now, context, out)
+    }
+
+    pub(crate) fn on_ask_commit(
+        &mut self,
+        now: Instant,
+        context: u64,
+        out: &mut Effects<Raft>,
+    ) -> Handled {
         let limit = self.config.max_reads;
-        let is_witness = self.is_a_witness() && !self.config.planted.is(Mutant::WitnessServes);
         assert!(!self.is_leading() || self.questions.asked.1.is_empty(), "a leader that asks");
         let questions = &mut self.questions;
         let full = questions.asked.1.len() + questions.waiting.len() >= limit;
         let follows = matches!(self.role, Role::Follower { leader: Some(_), .. });
-        if !follows || full || is_witness {
+        if !follows || full {
             return self.on_read(now, context, out); // Which refuses, if this replica does not lead.
         }
         questions.waiting.push(context);

@@ -28,6 +28,11 @@ pub enum Request {
         /// The host's name for it.
         context: u64,
     },
+    /// As [`Request::ReadHere`], only to learn the index: nothing is served, so a witness that follows may ask too.
+    AskCommit {
+        /// The host's name for it.
+        context: u64,
+    },
     /// The host has a snapshot of the applied state up to `mark`, whose records precede in the log whatever
     /// is persisted from now on. Entries up to it are dropped.
     Compact {

@@ -143,6 +143,7 @@ impl Raft {
                 Request::Propose { .. }
                     | Request::Read { .. }
                     | Request::ReadHere { .. }
+                    | Request::AskCommit { .. }
                     | Request::Change { .. }
                     | Request::Transfer { .. }
                     | Request::StepDown

@@ -58,6 +58,7 @@ impl Raft {
             Request::Propose { context, payloads } => self.on_propose(now, context, payloads, out),
             Request::Read { context } => self.on_read(now, context, out),
             Request::ReadHere { context } => self.on_read_here(now, context, out),
+            Request::AskCommit { context } => self.on_ask_commit(now, context, out),
             Request::Compact { mark } => self.on_compact(mark, out),
             Request::Rewrite { after } => self.on_rewrite(after, out),
             Request::Chunk { to, transfer, mark, seq, bytes, last } => {

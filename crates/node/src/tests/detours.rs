@@ -282,6 +282,7 @@ fn a_packet_is_passed_on_once_and_admitted_as_its_sender_is() {
 fn a_link_that_fails_for_a_moment_deposes_no_quiet_leader() {
     let mut cluster = placement::cluster(&[""; 3], |it| it);
     cluster.does("KEYSPACE CREATE many PARTITIONS 30");
+    cluster.does("KEYSPACE CREATE witnessed PARTITIONS 30 REPLICATION raft N=3 WITNESS");
     cluster.pass(20_000);
     let terms = |node: &Node| node.groups().map(|(_, it)| it.raft.term()).sum::<u64>();
     let before = terms(cluster.core(2));

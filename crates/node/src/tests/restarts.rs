@@ -136,3 +136,26 @@ fn while_time_stands_still_what_is_due_is_removed_and_no_write_undoes_a_rewind()
     cluster.pass(1_000);
     assert!(!is_ahead(&cluster), "{}", cluster.heard[0]);
 }
+
+/// Else the next node is stopped, and writes wait for the witness.
+#[test]
+fn a_witness_is_ready_once_its_log_has_what_it_missed() {
+    let (mut cluster, id) = (Cluster::new(3, planted(Planted::NONE)), DEFAULT_GROUP + 1);
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE k REPLICATION raft N=3 WITNESS");
+    cluster.pass(1_000);
+    let witness = (0..3).find(|n| cluster.core(*n).groups[&id].info.is_witness()).unwrap();
+    let leader = cluster.leaders()[&id];
+    let last = |it: &Cluster, n| it.core(n).groups[&id].raft.last_index();
+    cluster.stop(witness);
+    (0..200).for_each(|it| cluster.run(leader, &format!("SET k:{it} {it:03000}")));
+    let link = |from| ((NodeId(from), NodeId(witness as u64 + 1)), narrow::Narrow::default());
+    cluster.narrow.extend((1..=3).filter(|it| *it != witness as u64 + 1).map(link));
+    cluster.start_until_ready(witness);
+    assert_eq!(last(&cluster, witness), last(&cluster, leader));
+    // Now it is told of no commit.
+    cluster.stop(3 - witness - leader);
+    cluster.run(leader, "SET k:a 1");
+    cluster.stop(witness);
+    cluster.start_until_ready(witness);
+}
