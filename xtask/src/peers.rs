@@ -3,7 +3,7 @@
 //! The two figures of a ratio are taken one right after the other, each first in turn, since the speed of a shared
 //! machine changes twofold within a minute: `--reps N` (5), `--secs S` for each window (1.2), `--systems A,B` of
 //! [`system::NAMES`], `--rows WORD` for the rows that contain it. Prints Markdown; `ATOLL` names a binary, else a
-//! release build is made.
+//! release build is made. `--earlier BINARY` measures another build of ours beside it.
 //! `--install` runs `bench/install.sh` for the peers first.
 //! Data goes below `DATA` (/var/tmp): it must be on the disk to be measured.
 
@@ -29,6 +29,7 @@ struct Options {
     secs: f64,
     systems: Vec<&'static str>,
     rows: String,
+    earlier: Option<PathBuf>,
     install: bool,
 }
 
@@ -50,7 +51,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
     if options.install {
         tell(Command::new("bash").arg(root.join("bench/install.sh")))?;
     }
-    let tools = tools::prepare(&root, &options.systems)?;
+    let tools = tools::prepare(&root, &options.systems, options.earlier.clone())?;
     let data = std::env::var_os("DATA").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
     let folder = tell(Command::new("mktemp").arg("-d").arg(data.join("atoll-peers-XXXXXX")))?;
     let folder = Folder(PathBuf::from(folder));
@@ -132,8 +133,14 @@ fn apart(context: &Context) -> Outcome {
 
 fn parse(words: &[String]) -> Result<Options, String> {
     let every = system::NAMES.to_vec();
-    let mut options =
-        Options { reps: 5, secs: 1.2, systems: every, rows: String::new(), install: false };
+    let mut options = Options {
+        reps: 5,
+        secs: 1.2,
+        systems: every,
+        rows: String::new(),
+        earlier: None,
+        install: false,
+    };
     let mut words = words.iter();
     while let Some(word) = words.next() {
         if word == "--install" {
@@ -145,6 +152,7 @@ fn parse(words: &[String]) -> Result<Options, String> {
         match word.as_str() {
             "--reps" => options.reps = value.parse::<usize>().map_err(|_| bad())?.max(1),
             "--secs" => options.secs = value.parse().map_err(|_| bad())?,
+            "--earlier" => options.earlier = Some(value.into()),
             "--rows" => options.rows = value.to_lowercase(),
             "--systems" => {
                 let known = |name: &str| system::NAMES.into_iter().find(|known| *known == name);
@@ -155,6 +163,9 @@ fn parse(words: &[String]) -> Result<Options, String> {
             }
             _ => return Err(format!("unexpected `{word}`")),
         }
+    }
+    if options.earlier.is_none() && options.systems == system::NAMES {
+        options.systems.retain(|name| !system::is_earlier(name));
     }
     Ok(options)
 }

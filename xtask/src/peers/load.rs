@@ -60,6 +60,8 @@ pub(crate) struct Sample {
     /// Processor time of all servers, and of the client, for one operation, in microseconds.
     pub(crate) servers: f64,
     pub(crate) client: f64,
+    /// The part of the cores' time that the machine's host has withheld, from 0 to 1.
+    pub(crate) stolen: f64,
     /// Instead of all those, of [`super::rows::LIMITS`]: F and R in microseconds.
     pub(crate) sync: f64,
     pub(crate) round_trip: f64,
@@ -110,6 +112,18 @@ fn kvload(tools: &Tools, system: &System, away: bool) -> Command {
 
 /// Runs one load for about `secs` seconds.
 pub(crate) fn run(tools: &Tools, system: &System, load: Load, secs: f64) -> Result<Sample, String> {
+    let look = || ticks(&fs::read_to_string("/proc/stat").unwrap_or_default());
+    let (before, sample, after) = (look(), drive(tools, system, load, secs)?, look());
+    Ok(Sample { stolen: (after.0 - before.0) / (after.1 - before.1), ..sample })
+}
+
+/// Of /proc/stat: the ticks that were stolen, and all. Those of guests, behind them, are counted twice.
+fn ticks(stat: &str) -> (f64, f64) {
+    let kinds = stat.split_whitespace().skip(1).take(8).filter_map(|it| it.parse().ok());
+    kinds.fold((0.0, 0.0), |(_, all), it: f64| (it, all + it))
+}
+
+fn drive(tools: &Tools, system: &System, load: Load, secs: f64) -> Result<Sample, String> {
     let (op, clients) = match load {
         Load::Bench(test, pipeline) => return bench(system, test, pipeline, secs),
         Load::Put(clients) | Load::Away(clients) => ("put", clients),

@@ -45,8 +45,9 @@ fn cells(samples: &[Sample]) -> String {
     let (middle, least, most) = of(|s| s.per_second);
     let (p50, p99) = (of(|s| s.p50).0, of(|s| s.p99).0);
     let (servers, client) = (of(|s| s.servers).0, of(|s| s.client).0);
+    let stolen = 100.0 * of(|s| s.stolen).0;
     format!(
-        "{} ({}-{}) | {} / {} | {servers:.1} | {client:.1}",
+        "{} ({}-{}) | {} / {} | {servers:.1} | {client:.1} | {stolen:.0} %",
         rate(middle),
         rate(least),
         rate(most),
@@ -75,8 +76,10 @@ pub(crate) fn markdown(head: &str, figures: &Figures, reps: usize) -> String {
     }
     out.push_str(
         "\n## Figures\n\nPer second (least and most); p50 / p99; processor time of all servers and of the client for \
-         one operation, in us. `-P` rows: redis-benchmark with 50 connections; the others: kvload.\n\n\
-         | system | load | per second | p50 / p99 | servers | client |\n| --- | --- | --- | --- | --- | --- |\n",
+         one operation, in us; the part of the cores' time that the machine's host has withheld. \
+         `-P` rows: redis-benchmark with 50 connections; the others: kvload.\n\n\
+         | system | load | per second | p50 / p99 | servers | client | stolen |\n\
+         | --- | --- | --- | --- | --- | --- | --- |\n",
     );
     for name in NAMES {
         for (load, samples) in figures.of(name) {

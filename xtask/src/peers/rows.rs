@@ -111,6 +111,14 @@ const ROWS: &[Row] = {
         (("atoll", "floor"), Bench("set", 16), Throughput, FREE, FREE),
         (("atoll", "floor"), Bench("get", 16), Throughput, FREE, FREE),
         (("atoll", "floor"), Put(16), P99, FREE, FREE),
+        // Ratios to peers differ more between machines than between builds.
+        (("atoll", "earlier"), Put(1), Throughput, FREE, FREE),
+        (("atoll", "earlier"), Put(16), Throughput, FREE, FREE),
+        (("atoll", "earlier"), Put(256), Throughput, FREE, FREE),
+        (("atoll", "earlier"), Bench("set", 16), Throughput, FREE, FREE),
+        (("atoll", "earlier"), Put(1), P99, FREE, FREE),
+        (("atoll", "earlier"), Put(16), P99, FREE, FREE),
+        (("atoll-lease", "earlier-lease"), Bench("get", 16), Throughput, FREE, FREE),
         // Whether the machine allows what is asked of ours.
         (("floor", LIMITS), Put(16), P99, FREE, FREE),
         (("floor", "redis-cluster"), Bench("set", 16), Throughput, FREE, FREE),
@@ -162,6 +170,7 @@ fn name(((ours, theirs), load, figure, ..): Row) -> String {
         "zookeeper" => "ZooKeeper, 3 nodes",
         "nats" => "NATS KV R3 (does not sync)",
         "floor" => "the bare lower bound",
+        "earlier" | "earlier-lease" => "the earlier build",
         LIMITS => "(F + R)",
         ITSELF => "at the leader",
         other => other,

@@ -31,9 +31,11 @@ pub(crate) struct System {
 }
 
 /// All there are.
-pub(crate) const NAMES: [&str; 12] = [
+pub(crate) const NAMES: [&str; 14] = [
     "atoll",
     "atoll-lease",
+    "earlier",
+    "earlier-lease",
     "floor",
     "canned",
     "redis-wait",
@@ -46,13 +48,18 @@ pub(crate) const NAMES: [&str; 12] = [
     "nats",
 ];
 
+/// Whether it is another build of ours.
+pub(crate) fn is_earlier(name: &str) -> bool {
+    name.starts_with("earlier")
+}
+
 /// Starts the system of this name with its data below `folder`, which is fresh.
 pub(crate) fn start(name: &'static str, tools: &Tools, folder: &Path) -> Result<System, String> {
     let folder = folder.join(name);
     fs::create_dir_all(&folder).map_err(|e| format!("{}: {e}", folder.display()))?;
     match name {
-        "atoll" | "atoll-grpc" => atoll(name, tools, &folder, ""),
-        "atoll-lease" => atoll(name, tools, &folder, LEASES),
+        "atoll" | "atoll-grpc" | "earlier" => atoll(name, tools, &folder, ""),
+        "atoll-lease" | "earlier-lease" => atoll(name, tools, &folder, LEASES),
         "floor" => floor(name, tools, &folder),
         "canned" => canned(name, tools, &folder),
         "redis-wait" => redis_wait(name, &folder),
@@ -75,7 +82,11 @@ fn system(name: &'static str, backend: &'static str, processes: Vec<Node>) -> Sy
 }
 
 fn atoll(name: &'static str, tools: &Tools, folder: &Path, lines: &str) -> Result<System, String> {
-    let cluster = Cluster::start_with(&tools.atoll, folder, lines)?;
+    let binary = match is_earlier(name) {
+        true => tools.earlier.as_ref().ok_or("--earlier must name a binary")?,
+        false => &tools.atoll,
+    };
+    let cluster = Cluster::start_with(binary, folder, lines)?;
     std::thread::sleep(SETTLE);
     let leader = cluster.leader()?;
     let (backend, mut addresses) = match name {

@@ -7,6 +7,7 @@ use std::process::Command;
 /// Programs to run.
 pub(crate) struct Tools {
     pub(crate) atoll: PathBuf,
+    pub(crate) earlier: Option<PathBuf>,
     pub(crate) floor: PathBuf,
     pub(crate) kvload: PathBuf,
 }
@@ -28,7 +29,11 @@ fn found(program: &str) -> bool {
 }
 
 /// Builds what is ours, unless something for `systems` is missing.
-pub(crate) fn prepare(root: &Path, systems: &[&'static str]) -> Result<Tools, String> {
+pub(crate) fn prepare(
+    root: &Path,
+    systems: &[&'static str],
+    earlier: Option<PathBuf>,
+) -> Result<Tools, String> {
     let mut all = vec!["redis-benchmark", "redis-cli", "protoc"];
     all.extend(systems.iter().flat_map(|system| needs(system)));
     let missing: Vec<&str> = all.into_iter().filter(|program| !found(program)).collect();
@@ -51,5 +56,5 @@ pub(crate) fn prepare(root: &Path, systems: &[&'static str]) -> Result<Tools, St
         return Err("the drivers in bench/ do not build".to_owned());
     }
     let of = |name: &str| target.join("release").join(name);
-    Ok(Tools { atoll, floor: of("floor"), kvload: of("kvload") })
+    Ok(Tools { atoll, earlier, floor: of("floor"), kvload: of("kvload") })
 }

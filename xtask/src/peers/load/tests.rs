@@ -13,3 +13,8 @@ fn a_run_with_threads_is_not_charged_for_the_wait_until_its_next_tick() {
     assert_eq!(read(told), "885355 647 5047");
     assert_eq!(read(&told.replace("yes", "no")), "598802 647 5047");
 }
+
+#[test]
+fn stolen_ticks_are_the_eighth_kind() {
+    assert_eq!(super::ticks("cpu  100 0 20 800 3 0 7 70 50 0\ncpu0 1 2 3"), (70.0, 1000.0));
+}
