@@ -9,7 +9,7 @@ use crate::{Abd, Record, Version};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use protocol::{Effects, Mutant, Position};
-use stdx::{Bytes, Digest};
+use stdx::{Bytes, Digest, Litter};
 
 /// A key behind its hash: on the way to it no other key is read.
 fn place(key: &Bytes) -> (u64, Bytes) {
@@ -45,6 +45,7 @@ pub(crate) struct Table {
     written: u64,
     live: u64,
     released: Position,
+    litter: Litter,
 }
 
 impl Table {
@@ -86,8 +87,9 @@ impl Table {
 
     /// Others keep the registers.
     pub(crate) fn clear(&mut self) {
-        self.registers.clear();
-        self.newest.retain(|_, (says, _)| *says == Says::Standing);
+        let standing = self.standing.and_then(|(at, _)| self.newest.remove_entry(&at));
+        self.litter.add(core::mem::replace(&mut self.newest, standing.into_iter().collect()));
+        self.litter.add(core::mem::take(&mut self.registers));
         self.live = self.standing.map_or(0, |(_, bytes)| bytes);
     }
 
@@ -167,6 +169,17 @@ impl Table {
 }
 
 impl Abd {
+    /// What it has given up since the last call: the host frees that when it has time.
+    pub fn take_litter(&mut self) -> Litter {
+        core::mem::take(&mut self.table.litter)
+    }
+
+    /// Nobody needs the replica any more.
+    pub fn dissolve(mut self) -> Litter {
+        self.table.clear();
+        self.table.litter
+    }
+
     /// The oldest record still needed, if there is any.
     pub fn oldest_record(&self) -> Option<Position> {
         self.table.oldest().map(|(at, _)| at)

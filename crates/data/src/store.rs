@@ -51,7 +51,7 @@ impl Iterator for Lost {
 
     fn next(&mut self) -> Option<Option<Entry>> {
         match self {
-            Lost::Memory(entries) => entries.next().map(|kept| Some(kept.entry)),
+            Lost::Memory(entries) => entries.next().map(|kept| Some(kept?.entry)),
             Lost::Disk(cache) => cache.next(),
         }
     }

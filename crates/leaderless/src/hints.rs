@@ -36,7 +36,7 @@ pub(crate) struct Hint {
     /// When the first of it was taken in, in this life.
     since: Instant,
     /// Its newest record.
-    at: Option<Position>,
+    pub(crate) at: Option<Position>,
     /// Counts its changes: an answer to an older offer does not settle a newer one.
     changes: u64,
     bytes: usize,
@@ -55,7 +55,7 @@ struct Offer {
 /// All hints of a replica.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Hints {
-    keys: BTreeMap<Place, Hint>,
+    pub(crate) keys: BTreeMap<Place, Hint>,
     /// What all of them have met: a session that has written here goes on here, whichever key it reads.
     pub(crate) met: Dots,
     bytes: usize,

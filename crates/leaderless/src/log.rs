@@ -9,6 +9,7 @@ use crate::table::Place;
 use crate::{Known, Leaderless, Record};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Position};
+use stdx::Litter;
 
 /// What a record can be the newest of, beside the clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,14 +124,17 @@ impl Log {
         newest.map(Position::next).unwrap_or_default().max(self.common_end)
     }
 
-    /// What was said of keys is void.
-    pub(crate) fn forget_keys(&mut self) {
-        let live = &mut self.live;
-        self.newest.retain(|_, (thing, span)| {
-            let stays = matches!(thing, Thing::Hint(_));
-            *live -= if stays { 0 } else { span.bytes };
-            stays
-        });
+    /// What was said of keys is void: the records of `hints` are left, and that of the clock.
+    pub(crate) fn forget_keys(
+        &mut self,
+        hints: impl Iterator<Item = Position>,
+        litter: &mut Litter,
+    ) {
+        let left = hints.filter_map(|at| self.newest.remove_entry(&at)).collect();
+        litter.add(core::mem::replace(&mut self.newest, left));
+        let spans =
+            self.newest.values().map(|(_, span)| *span).chain(self.clock.map(|(_, span)| span));
+        self.live = spans.map(|it| it.bytes).sum();
         assert!(self.live <= self.written, "more is live than was written");
     }
 

@@ -15,10 +15,10 @@ use crate::operation::Task;
 use crate::state::Timer;
 use crate::step::Handled;
 use crate::sweep::Sweep;
-use crate::table::Table;
 use crate::{Config, Ignored, Leaderless, Members, Message, Record};
 use clock::Dots;
 use protocol::{Effects, Mutant, NodeId, Now, quorum};
+use stdx::Litter;
 
 impl Leaderless {
     /// Who is there, as far as is known here.
@@ -145,9 +145,21 @@ impl Leaderless {
 
     /// All that it knew as an owner is void.
     pub(crate) fn forget_keys(&mut self) {
-        self.table = Table::default();
-        self.log.forget_keys();
+        core::mem::take(&mut self.table).throw_into(&mut self.litter);
+        self.log.forget_keys(self.hints.iter().filter_map(|(_, it)| it.at), &mut self.litter);
         self.touched = None;
         assert!(!self.is_retired(), "it has forgotten, and knows something");
+    }
+
+    /// What it has given up since the last call: the host frees that when it has time.
+    pub fn take_litter(&mut self) -> Litter {
+        core::mem::take(&mut self.litter)
+    }
+
+    /// Nobody needs the replica any more.
+    pub fn dissolve(mut self) -> Litter {
+        self.litter.add(core::mem::take(&mut self.hints.keys));
+        self.forget_keys();
+        self.litter
     }
 }

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use clock::{Dots, Hybrid};
 use core::fmt;
 use protocol::{Instant, NodeId, NodeSet, Now, Prng};
-use stdx::{Bytes, Duration, Patience, Pending, Timers};
+use stdx::{Bytes, Duration, Litter, Patience, Pending, Timers};
 
 /// After so many steps more is checked than what was touched: so many keys, and the hints if they are no more.
 const DEEP_EVERY: u64 = 1024;
@@ -58,6 +58,7 @@ pub struct Leaderless {
     /// The last ticket given out.
     pub(crate) tickets: u64,
     pub(crate) log: Log,
+    pub(crate) litter: Litter,
     pub(crate) rng: Prng,
     /// The key that this step wrote last: what `check` looks at.
     pub(crate) touched: Option<Place>,
@@ -112,6 +113,7 @@ impl Leaderless {
             table: Table::default(),
             quarantine: Quarantine::default(),
             hints: Hints::default(),
+            litter: Litter::default(),
             operations: Pending::default(),
             briefed: BTreeSet::new(),
             silent: BTreeSet::new(),

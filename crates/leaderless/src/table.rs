@@ -11,7 +11,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use clock::{Dot, Dots, Hybrid};
 use core::ops::Bound;
 use protocol::Position;
-use stdx::{Bytes, Digest, Duration, WallClock};
+use stdx::{Bytes, Digest, Duration, Litter, WallClock};
 
 /// A key behind its hash.
 pub(crate) type Place = (u64, Bytes);
@@ -54,6 +54,12 @@ pub(crate) fn sum(known: &Known) -> u64 {
 }
 
 impl Table {
+    pub(crate) fn throw_into(self, litter: &mut Litter) {
+        litter.add(self.keys);
+        litter.add(self.due);
+        litter.add(self.unsettled.into_iter().chain(self.graves));
+    }
+
     /// How many keys there are, tombstones included.
     pub(crate) fn len(&self) -> usize {
         self.keys.len()

@@ -342,7 +342,7 @@ impl Node {
     pub(crate) fn end_view(&mut self, id: GroupId) {
         let Some(group) = self.groups.get_mut(&id) else { return };
         if group.view.take().is_some() {
-            group.machine.thaw();
+            self.sweep.thaw(&mut group.machine);
             self.timers.set(Timer::Backup(id), None);
         }
     }

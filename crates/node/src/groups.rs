@@ -159,7 +159,7 @@ impl Node {
             group.elections += 1;
         } else if group.view.as_deref().is_some_and(crate::snapshot::View::is_backup) {
             group.view = None; // Its steps go to whoever leads now, and fail there.
-            group.machine.thaw();
+            self.sweep.thaw(&mut group.machine);
         }
         let (keyspace, is_lost) = (group.info.keyspace.name.clone(), leader.is_none());
         let leader = leader.and_then(|replica| group.info.keyspace.node_of(replica));

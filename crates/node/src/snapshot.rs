@@ -185,7 +185,7 @@ impl Node {
         let (keyspace, node) = (served.name.clone(), served.node_of(*to));
         Node::event(out, Event::Outrun { keyspace, node, sent, logged });
         group.view = None;
-        group.machine.thaw();
+        self.sweep.thaw(&mut group.machine);
     }
 
     fn freeze(&mut self, id: GroupId, purpose: Purpose) {
@@ -268,7 +268,7 @@ impl Node {
             return;
         }
         let View { mark, bytes, .. } = *group.view.take().expect("just seen");
-        group.machine.thaw();
+        self.sweep.thaw(&mut group.machine);
         group.snapshots += 1;
         let keyspace = group.info.keyspace.name.clone();
         let index = mark.index;
@@ -437,7 +437,7 @@ impl Node {
             && (*its == transfer || !exactly)
         {
             group.view = None;
-            group.machine.thaw();
+            self.sweep.thaw(&mut group.machine);
         }
     }
 }

@@ -115,7 +115,8 @@ impl Node {
         let planted = self.config.planted;
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         if seq == 0 && group.view.take().is_some() {
-            group.machine.thaw(); // One snapshot of a group at a time in the log: recovery pairs them.
+            // One snapshot of a group at a time in the log: recovery pairs them.
+            self.sweep.thaw(&mut group.machine);
         }
         let loaded = if seq == 0 {
             let begun = Staging::begin((id, mark.index), (at, &bytes), db, planted);

@@ -10,7 +10,7 @@ use crate::staging::Staging;
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeSet, VecDeque};
 use data::{Db, Flushed};
-use stdx::{Duration, Now, Numbered};
+use stdx::{Duration, Litter, Now, Numbered};
 
 /// So many pieces are freed at a time for each state that waits: about a millisecond.
 pub(crate) const PIECES: usize = 4096;
@@ -24,6 +24,7 @@ const PAUSE: Duration = Duration::from_micros(500);
 pub(crate) struct Sweep {
     /// Oldest first.
     flushed: VecDeque<Flushed>,
+    litter: Litter,
     /// Whose tables on disk have more in memory than their share: they are tended again after each pause.
     pub(crate) shrinking: BTreeSet<GroupId>,
 }
@@ -32,6 +33,19 @@ impl Sweep {
     /// Takes what FLUSHDB has left in a state.
     pub(crate) fn collect(&mut self, machine: &mut Machine) {
         self.flushed.extend(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
+    }
+
+    /// Ends a state's view, and takes what only that has kept.
+    pub(crate) fn thaw(&mut self, machine: &mut Machine) {
+        machine.thaw();
+        self.collect(machine);
+    }
+
+    /// Takes what a replica over quorums has given up.
+    pub(crate) fn pick_up(&mut self, litter: Litter) {
+        if !litter.is_empty() {
+            self.litter.add(litter);
+        }
     }
 
     /// Takes states that nobody needs.
@@ -53,16 +67,22 @@ impl Sweep {
     }
 
     pub(crate) fn is_done(&self) -> bool {
-        self.flushed.is_empty() && self.shrinking.is_empty()
+        self.flushed.is_empty() && self.litter.is_empty() && self.shrinking.is_empty()
     }
 }
 
 impl Node {
+    pub(crate) fn is_swept(&self) -> bool {
+        self.sweep.is_done() && self.gateway.tracked.stale.is_empty()
+    }
+
     /// Frees some, unless it has just done so.
     pub(crate) fn sweep(&mut self, now: Now) {
-        if self.sweep.is_done() || self.timers.get(Timer::Sweep).is_some() {
+        if self.is_swept() || self.timers.get(Timer::Sweep).is_some() {
             return;
         }
+        self.sweep.litter.nth(PIECES - 1);
+        self.gateway.sweep_readers(PIECES);
         let waiting = &mut self.sweep.flushed;
         for _ in 0..PIECES * waiting.len().min(MOST) {
             let Some(oldest) = waiting.front_mut() else { break };
@@ -70,6 +90,6 @@ impl Node {
                 waiting.pop_front();
             }
         }
-        self.timers.set(Timer::Sweep, (!self.sweep.is_done()).then_some(now.mono + PAUSE));
+        self.timers.set(Timer::Sweep, (!self.is_swept()).then_some(now.mono + PAUSE));
     }
 }

@@ -9,6 +9,7 @@ extern crate alloc;
 
 mod digest;
 mod edition;
+mod litter;
 mod mutant;
 mod node;
 mod numbered;
@@ -22,6 +23,7 @@ mod timers;
 
 pub use digest::Digest;
 pub use edition::Edition;
+pub use litter::Litter;
 pub use mutant::Mutant;
 pub use node::{NodeId, NodeSet};
 pub use numbered::Numbered;

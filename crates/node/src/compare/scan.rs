@@ -53,7 +53,6 @@ impl Node {
     /// Whether the group's turn goes on.
     fn scan_slice(&mut self, id: GroupId, out: &mut Effects<Node>) -> bool {
         let Some(group) = self.groups.get_mut(&id) else { return false };
-        self.sweep.collect(&mut group.machine); // If a view has shown it until now.
         let Some(keys) = group.machine.keys_mut() else { return false };
         let Some(is_right) = keys.db.check_sum(SLICE) else {
             return self.census.scan.credit > 0 || keys.db.is_audited();

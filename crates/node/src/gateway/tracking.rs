@@ -75,6 +75,10 @@ pub(crate) struct Tracked {
     readers: BTreeMap<Read, BTreeSet<ConnId>>,
     /// Of these keys. Their readers share one copy.
     bytes: usize,
+    /// Those for whom something may be noted.
+    clients: BTreeSet<ConnId>,
+    /// Keys that a client keeps no more, and among whose readers it may still be. What counts is [`Tracking::keys`].
+    pub(crate) stale: Vec<(ConnId, BTreeSet<Read>)>,
     /// Who hears of all keys that begin like this.
     prefixes: BTreeMap<Bytes, BTreeSet<ConnId>>,
     /// Who has made which requests, of clients with NOLOOP, until they are applied here.
@@ -120,7 +124,15 @@ impl Tracked {
         Some(removed)
     }
 
-    fn forget(&mut self, id: ConnId, keys: BTreeSet<Read>) {
+    /// These were all that a client kept.
+    fn forget_later(&mut self, id: ConnId, keys: BTreeSet<Read>) {
+        self.clients.remove(&id);
+        if !keys.is_empty() {
+            self.stale.push((id, keys));
+        }
+    }
+
+    fn forget(&mut self, id: ConnId, keys: impl IntoIterator<Item = Read>) {
         for key in keys {
             if let Some(readers) = self.readers.get_mut(&key) {
                 readers.remove(&id);
@@ -183,8 +195,7 @@ impl Gateway {
         for id in readers {
             let tracking = self.conns.get_mut(&id).and_then(|conn| conn.tracking.as_mut());
             let Some(tracking) = tracking else { continue };
-            tracking.keys.remove(read);
-            if tracking.mode != Mode::Broadcast {
+            if tracking.keys.remove(read) && tracking.mode != Mode::Broadcast {
                 self.invalidate(id, core::slice::from_ref(&read.1));
             }
         }
@@ -207,11 +218,26 @@ impl Gateway {
         self.tracked.prefixes = prefixes;
     }
 
+    /// Takes some that are stale from among the readers.
+    pub(crate) fn sweep_readers(&mut self, count: usize) {
+        for _ in 0..count {
+            let Some(&mut (id, ref mut keys)) = self.tracked.stale.last_mut() else { return };
+            let Some(read) = keys.pop_first() else {
+                self.tracked.stale.pop();
+                continue;
+            };
+            let tracking = self.conns.get(&id).and_then(|conn| conn.tracking.as_ref());
+            if tracking.is_none_or(|it| !it.keys.contains(&read)) {
+                self.tracked.forget(id, [read]);
+            }
+        }
+    }
+
     /// A client keeps nothing any more, or is gone.
     pub(super) fn untrack(&mut self, id: ConnId) {
         let tracking = self.conns.get_mut(&id).and_then(|conn| conn.tracking.take());
         let Some(tracking) = tracking else { return };
-        self.tracked.forget(id, tracking.keys);
+        self.tracked.forget_later(id, tracking.keys);
         self.tracked.authors.retain(|_, author| *author != id);
         self.tracked.prefixes.retain(|_, clients| {
             clients.remove(&id);
@@ -256,6 +282,9 @@ impl Node {
         for read in tracking.asked.iter().filter(|(group, _)| follows(group)) {
             tracking.keys.insert(tracked.note(read.clone(), id));
         }
+        tracked.clients.insert(id);
+        let noted = tracking.asked.len();
+        self.gateway.sweep_readers(2 * noted); // Else clients that come and go would outrun the sweep.
         self.limit_tracked();
     }
 
@@ -344,18 +373,20 @@ impl Node {
             return;
         }
         let lost = |of: GroupId| group.is_none_or(|group| group == of);
-        let tracked = &mut self.gateway.tracked;
+        let Gateway { conns, tracked, .. } = &mut self.gateway;
         tracked.authors.retain(|(of, _), _| !lost(*of));
-        let readers = tracked.readers.range((group.unwrap_or(0), Bytes::default())..);
-        let readers = readers.take_while(|((of, _), _)| lost(*of));
-        let readers = readers.flat_map(|(_, readers)| readers);
-        let all: BTreeSet<ConnId> =
-            readers.chain(tracked.prefixes.values().flatten()).copied().collect();
+        let mut all: BTreeSet<ConnId> = tracked.prefixes.values().flatten().copied().collect();
+        let first = (group.unwrap_or(0), Bytes::default());
+        if tracked.readers.range(&first..).next().is_some_and(|((of, _), _)| lost(*of)) {
+            let keeps =
+                |it: &Tracking| it.keys.range(&first..).next().is_some_and(|(of, _)| lost(*of));
+            all.extend(tracked.clients.iter().filter(|id| conns[id].tracking.iter().any(keeps)));
+        }
         for id in all {
             let Gateway { conns, tracked, .. } = &mut self.gateway;
             let tracking = conns.get_mut(&id).and_then(|conn| conn.tracking.as_mut());
             let tracking = tracking.expect("who is gone hears of nothing");
-            tracked.forget(id, core::mem::take(&mut tracking.keys));
+            tracked.forget_later(id, core::mem::take(&mut tracking.keys));
             self.gateway.invalidate(id, &[]);
         }
     }

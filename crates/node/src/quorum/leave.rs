@@ -14,6 +14,7 @@ impl Node {
             let member = self.quorums.remove(*id).expect("just seen");
             self.timers.set(Timer::Quorum(*id), None);
             self.used -= member.memory;
+            self.sweep.pick_up(member.core.dissolve());
             self.moves.gone.insert(*id, member.info.replica);
             let keyspace = member.info.keyspace.name;
             Node::event(out, Event::ReplicaDeleted { keyspace });

@@ -6,12 +6,27 @@
 use super::served::Core;
 use crate::message::GroupId;
 use crate::state::Node;
+use stdx::Litter;
 
 /// Bytes that a key takes in memory beyond its record: its place in the table, and in the index of the log.
 const OF_VERSIONS: u64 = 350;
 const OF_REGISTER: u64 = 190;
 
 impl Core {
+    pub(super) fn take_litter(&mut self) -> Litter {
+        match self {
+            Core::Versions(core) => core.take_litter(),
+            Core::Registers(core) => core.take_litter(),
+        }
+    }
+
+    pub(super) fn dissolve(self) -> Litter {
+        match self {
+            Core::Versions(core) => core.dissolve(),
+            Core::Registers(core) => core.dissolve(),
+        }
+    }
+
     /// About how many bytes it keeps in memory.
     fn memory(&self) -> u64 {
         let (keys, each) = match self {
@@ -26,6 +41,7 @@ impl Node {
     /// Counts what a replica keeps, in the log and in memory.
     pub(super) fn weigh_quorum(&mut self, id: GroupId) {
         let Some(member) = self.quorums.members.get_mut(&id) else { return };
+        self.sweep.pick_up(member.core.take_litter());
         let before = core::mem::replace(&mut member.weight, member.core.log_weight());
         self.quorums.weight = self.quorums.weight - before + member.weight;
         let before = core::mem::replace(&mut member.memory, member.core.memory());

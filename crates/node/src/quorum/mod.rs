@@ -381,6 +381,7 @@ impl Node {
             (Core::Registers(core), Record::Register { record, .. }) => core.recall(at, record),
             _ => {} // Of no protocol that serves it.
         }
+        drop(member.core.take_litter()); // Later records may need the room.
     }
 
     /// The log has no more records for them.

@@ -24,7 +24,7 @@ impl Trio {
 
     /// After how many of the next turns each node has something left to free. At the end none has.
     fn sweeps(&mut self, turns: usize) -> [usize; 3] {
-        let left = |trio: &Trio, n: usize| usize::from(!trio.nodes[n].0.core().sweep.is_done());
+        let left = |trio: &Trio, n: usize| usize::from(!trio.nodes[n].0.core().is_swept());
         let mut counts = [0; 3];
         for _ in 0..turns {
             self.turn();
@@ -113,4 +113,55 @@ fn the_cache_of_an_idle_table_that_has_to_share_it() {
     let counts = trio.sweeps(500);
     assert!(counts.iter().all(|turns| *turns > 10), "{counts:?}");
     assert!(cached(&trio) <= tables.cache / 2);
+}
+
+#[test]
+fn what_a_view_had_yet_to_show() {
+    let mut trio = Trio::with(1 << 20, |n| Config { snapshot_bytes: 64 << 20, ..roomy(n) });
+    trio.fill(0, "k");
+    trio.run(0, 2, &["ATOLL BACKUP BEGIN default"]);
+    trio.fill(0, "k");
+    trio.commands(0, 2, &["ATOLL BACKUP END"]);
+    let counts = trio.sweeps(300);
+    assert!(takes_its_time(&counts[trio.led_by().unwrap()]), "{counts:?}");
+}
+
+/// Each key is in the table, and in the index of the log.
+#[test]
+fn keys_over_quorums_that_are_moved_or_dropped() {
+    for contract in ["CONSISTENCY eventual REPLICATION quorum N=1 R=1 W=1", "REPLICATION abd N=1"] {
+        let mut trio = Trio::with(1 << 20, roomy);
+        trio.does(&[&format!("KEYSPACE CREATE q {contract}")]);
+        trio.run(0, 1, &["KEYSPACE MOVE q TO 1"]);
+        trio.turns(10_000);
+        for some in 0..32 {
+            let set = |it| format!("SET q:{some}.{it} v").split(' ').collect();
+            trio.run_all(0, ConnId(1), (0..PIECES / 16).map(set).collect());
+        }
+        for (line, expected) in
+            [("KEYSPACE MOVE q TO 2", [4, 0, 0]), ("KEYSPACE DROP q", [0, 4, 0])]
+        {
+            trio.commands(0, 1, &[line]);
+            assert_eq!(trio.sweeps(15_000), expected, "{contract}: {line}");
+        }
+    }
+}
+
+/// The last keys are swept last: one is read anew before that, and the other written.
+#[test]
+fn what_a_client_has_kept_until_it_was_told_to_keep_nothing() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    let n = trio.led_by().unwrap();
+    trio.run(n, 1, &["HELLO 3", "CLIENT TRACKING ON", "MGET y z"]);
+    let keys = (0..30 * PIECES).map(|it| it.to_string());
+    trio.run_all(n, ConnId(1), vec![["EXISTS".to_string()].into_iter().chain(keys).collect()]);
+    trio.run(n, 2, &["FLUSHDB"]);
+    assert_eq!(trio.given(n, 1), ">2 $10 invalidate _");
+    trio.run(n, 1, &["GET z"]);
+    trio.run(n, 2, &["SET y 1"]);
+    assert!(trio.sweeps(100)[n] > 10);
+    assert_eq!(trio.given(n, 1), "");
+    trio.run(n, 2, &["SET z 1"]);
+    assert_eq!(trio.given(n, 1), ">2 $10 invalidate *1 $1 z");
+    assert!(!trio.nodes[n].0.core().tracks_any());
 }

@@ -6,13 +6,15 @@ use super::key::Key;
 use super::memory::Map;
 use std::collections::BTreeMap;
 
+/// By hash: what a key held when the view began, for keys written since and not yet visited.
+pub(super) type Images<E> = BTreeMap<u64, Vec<(Key, Option<E>)>>;
+
 /// The view.
 #[derive(Clone, Debug)]
 pub(super) struct Frozen<E> {
     /// Hashes below are visited; `None` once all are.
     next: Option<u64>,
-    /// By hash: what a key held when the view began, for keys written since and not yet visited.
-    images: BTreeMap<u64, Vec<(Key, Option<E>)>>,
+    pub(super) images: Images<E>,
     /// The table as it was when it was cleared; from then on writes do not concern the view.
     pub(super) kept: Option<Map<E>>,
 }

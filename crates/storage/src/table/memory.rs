@@ -2,6 +2,10 @@
 //! doubles on its own, so that no insert waits for more than its own shard to grow. A small table has one shard: a
 //! node may hold thousands.
 
+mod cleared;
+
+pub use cleared::Cleared;
+
 use super::frozen::Frozen;
 use super::key::Key;
 use super::{Lookup, Table, Ticket, Weigh, hash_of, prefetch};
@@ -22,37 +26,8 @@ pub struct MemoryTable<E> {
     map: Map<E>,
     bytes: u64,
     frozen: Option<Frozen<E>>,
-    /// What it held when it was cleared last, once no view needs that.
+    /// What it held when it was cleared last, once no view needs that; or what a view had yet to show.
     cleared: Option<Cleared<E>>,
-}
-
-/// The entries that a table has lost at once, to be freed one by one: to drop millions takes seconds.
-#[derive(Clone, Debug)]
-pub struct Cleared<E> {
-    shards: Vec<Shard<E>>,
-    /// How many they were.
-    pub(super) len: usize,
-}
-
-impl<E> From<Map<E>> for Cleared<E> {
-    fn from(Map { shards, len, .. }: Map<E>) -> Cleared<E> {
-        Cleared { shards, len }
-    }
-}
-
-impl<E> Iterator for Cleared<E> {
-    type Item = E;
-
-    fn next(&mut self) -> Option<E> {
-        loop {
-            let buckets = &mut self.shards.last_mut()?.buckets;
-            match buckets.last_mut().map(|bucket| bucket.slots.pop()) {
-                Some(Some(slot)) => return Some(slot.entry),
-                Some(None) => _ = buckets.pop(),
-                None => _ = self.shards.pop(),
-            }
-        }
-    }
 }
 
 /// A key, its hash and what stands under it.
@@ -369,15 +344,15 @@ impl<E: Clone + Weigh> MemoryTable<E> {
         assert_eq!(bytes, self.bytes, "bytes were counted wrong");
     }
 
-    /// What [`Table::clear`] has left to be freed. Of two clearings since the last call, the smaller is freed already.
+    /// What a clearing or a thaw has left to be freed. Of two since the last call, the smaller is freed already.
     pub fn take_cleared(&mut self) -> Option<Cleared<E>> {
         self.cleared.take()
     }
 
-    fn give_up(&mut self, map: Option<Map<E>>) {
+    fn give_up(&mut self, lost: Option<impl Into<Cleared<E>>>) {
         let waiting = self.cleared.as_ref().map_or(0, |cleared| cleared.len);
-        if let Some(map) = map.filter(|map| map.len > waiting) {
-            self.cleared = Some(map.into());
+        if let Some(lost) = lost.map(Into::into).filter(|it| it.len > waiting) {
+            self.cleared = Some(lost);
         }
     }
 
@@ -485,7 +460,7 @@ impl<E: Clone + Weigh> Table for MemoryTable<E> {
     }
 
     fn thaw(&mut self) {
-        let kept = self.frozen.take().and_then(|frozen| frozen.kept);
-        self.give_up(kept);
+        let view = self.frozen.take();
+        self.give_up(view);
     }
 }

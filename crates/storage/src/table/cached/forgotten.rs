@@ -22,7 +22,7 @@ impl<E> Iterator for Forgotten<E> {
         if self.queue.pop_back().is_some() || self.ring.pop_back().is_some() {
             return Some(None);
         }
-        self.slots.iter_mut().find_map(Iterator::next).map(|slot| slot.entry)
+        self.slots.iter_mut().find_map(Iterator::next).map(|slot| slot?.entry)
     }
 }
 
