@@ -1,8 +1,11 @@
 //! Sets of events, in ranges: what somebody has seen.
 
+mod ranges;
+
 use crate::{Causal, Order};
 use alloc::vec::Vec;
 use core::fmt;
+use ranges::{Range, Ranges};
 use stdx::NodeId;
 use wire::{Reader, Wire, WireError, wire_struct};
 
@@ -22,19 +25,21 @@ impl fmt::Debug for Dot {
     }
 }
 
-/// A node's events from the first number to the last, both included.
-type Range = (NodeId, u64, u64);
-
 /// A set of dots. Where nothing is missing it takes one range a node, as a version vector does; gaps cost a range each.
 ///
 /// Ranges are sorted, and at least one number lies between two of a node: equal sets are equal values.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Dots(Vec<Range>);
+pub struct Dots(Ranges);
 
 impl Dots {
     /// Whether there is none.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.pieces() == 0
+    }
+
+    /// How many ranges it takes.
+    pub fn pieces(&self) -> usize {
+        self.0.len()
     }
 
     /// Whether `dot` is in it.
@@ -44,8 +49,9 @@ impl Dots {
 
     /// Whether all of a node's dots from the first to the last are in it.
     pub fn holds(&self, (node, first, last): Range) -> bool {
-        let at = self.0.partition_point(|(n, _, end)| (*n, *end) < (node, first));
-        self.0.get(at).is_some_and(|(n, start, end)| *n == node && *start <= first && last <= *end)
+        self.onwards(Dot { node, count: first })
+            .next()
+            .is_some_and(|(start, end)| start <= first && last <= end)
     }
 
     /// Adds one.
@@ -57,26 +63,19 @@ impl Dots {
     pub fn fill(&mut self, node: NodeId, first: u64, last: u64) {
         assert!(first <= last, "a range from {first} to {last}");
         // Those that the new one overlaps or touches become part of it.
-        let (below, above) = (first.saturating_sub(1), last.saturating_add(1));
-        let from = self.0.partition_point(|(n, _, end)| (*n, *end) < (node, below));
-        let to = self.0.partition_point(|(n, start, _)| (*n, *start) <= (node, above));
-        let joined = &self.0[from..to];
-        let start = joined.first().map_or(first, |(_, start, _)| first.min(*start));
-        let end = joined.last().map_or(last, |(_, _, end)| last.max(*end));
-        match to - from {
-            0 => self.0.insert(from, (node, start, end)),
-            1 => self.0[from] = (node, start, end),
-            _ => drop(self.0.splice(from..to, [(node, start, end)])),
-        }
+        self.0.replace((node, first.saturating_sub(1), last.saturating_add(1)), |joined| {
+            let (start, end) = joined.unwrap_or((first, last));
+            [Some((start.min(first), end.max(last))), None]
+        });
     }
 
     /// Adds all of `other`.
     pub fn merge(&mut self, other: &Dots) {
         if self.is_empty() {
-            return self.0.extend_from_slice(&other.0);
+            return self.clone_from(other);
         }
-        for range in &other.0 {
-            if !self.holds(*range) {
+        for range in other.ranges() {
+            if !self.holds(range) {
                 self.fill(range.0, range.1, range.2);
             }
         }
@@ -84,28 +83,23 @@ impl Dots {
 
     /// Whether all of `other` is in it.
     pub fn covers(&self, other: &Dots) -> bool {
-        other.0.iter().all(|range| self.holds(*range))
+        other.ranges().all(|range| self.holds(range))
     }
 
     /// Removes all of `other`.
     pub fn subtract(&mut self, other: &Dots) {
-        for (node, first, last) in other.0.iter().copied() {
-            let from = self.0.partition_point(|(n, _, end)| (*n, *end) < (node, first));
-            let to = self.0.partition_point(|(n, start, _)| (*n, *start) <= (node, last));
-            if from == to {
-                continue;
-            }
-            let (start, end) = (self.0[from].1, self.0[to - 1].2);
-            let before = (start < first).then(|| (node, start, first - 1));
-            let after = (last < end).then(|| (node, last + 1, end));
-            self.0.splice(from..to, before.into_iter().chain(after));
+        for range @ (_, first, last) in other.ranges() {
+            self.0.replace(range, |cut| {
+                let (start, end) = cut.unwrap_or((first, last));
+                [(start < first).then(|| (start, first - 1)), (last < end).then(|| (last + 1, end))]
+            });
         }
     }
 
     /// Removes the ranges that are wholly in `other`. Unlike [`Dots::subtract`] it cuts no holes: however many gaps
     /// `other` has, this does not grow.
     pub fn shed(&mut self, other: &Dots) {
-        self.0.retain(|range| !other.holds(*range));
+        self.0.retain(|range| !other.holds(range));
     }
 
     /// Keeps only what is in `other` as well.
@@ -117,15 +111,14 @@ impl Dots {
 
     /// First and last number of the range that `dot` is in, if any, and of all later ones of its node.
     pub fn onwards(&self, Dot { node, count }: Dot) -> impl Iterator<Item = (u64, u64)> + '_ {
-        let at = self.0.partition_point(|(n, _, end)| (*n, *end) < (node, count));
-        self.0[at..]
-            .iter()
-            .map_while(move |(n, first, last)| (*n == node).then_some((*first, *last)))
+        self.0
+            .from(node, count)
+            .map_while(move |(n, first, last)| (n == node).then_some((first, last)))
     }
 
     /// Node, first and last number of each range, in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = (NodeId, u64, u64)> + '_ {
-        self.0.iter().copied()
+        self.0.iter()
     }
 }
 
@@ -172,7 +165,7 @@ impl fmt::Debug for Dots {
 impl Wire for Dots {
     fn encode(&self, out: &mut Vec<u8>) {
         self.0.len().encode(out);
-        for (node, first, last) in &self.0 {
+        for (node, first, last) in self.ranges() {
             node.encode(out);
             first.encode(out);
             (last - first).encode(out);
@@ -194,6 +187,9 @@ impl Wire for Dots {
             }
             ranges.push((node, first, last));
         }
-        Ok(Dots(ranges))
+        Ok(Dots(Ranges::Few(ranges)))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -22,6 +22,8 @@ use stdx::{Bytes, Duration};
 
 /// So many keys are listed in one question.
 const KEYS: usize = 1024;
+/// And so many are looked at for one answer, however short: each takes the asker some microseconds.
+const ANSWERED: usize = 4 * KEYS;
 
 /// What is still to be compared with one owner.
 #[derive(Clone, Debug)]
@@ -177,6 +179,9 @@ impl Leaderless {
     ) -> Handled {
         if !self.config.owns() && !self.is_retired() || first > last {
             return Err(Ignored::Malformed);
+        }
+        if let Some(((hash, _), _)) = self.table.between(first, last).nth(ANSWERED - 1) {
+            last = *hash;
         }
         let have: BTreeMap<u64, u64> = have.into_iter().collect();
         let here = listed(self.table.between(first, last).map(|(p, held)| (p, sum(&held.known))));

@@ -18,6 +18,8 @@ use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Now, Position};
 
 /// So many hints are offered at once.
 const OFFERS: usize = 64;
+/// Among so many: all may be for an owner that is away.
+const LOOKED_AT: usize = 16 * OFFERS;
 /// What a hint counts as beside its key, and each version beside its value.
 const FRAME: usize = 128;
 /// So many ranges name the writes of one hint exactly.
@@ -60,6 +62,8 @@ pub(crate) struct Hints {
     pub(crate) met: Dots,
     bytes: usize,
     offers: BTreeMap<u64, Offer>,
+    /// Where the next are looked for.
+    cursor: Place,
     changes: u64,
 }
 
@@ -107,7 +111,7 @@ impl Hints {
             met.insert(*dot);
             self.met.insert(*dot);
         }
-        if met.ranges().count() > EXACT {
+        if met.pieces() > EXACT {
             met = hull(&met);
         }
         self.changes += 1;
@@ -115,11 +119,11 @@ impl Hints {
         let hint = Hint { known, met, owed, since, at, changes, bytes };
         self.bytes += hint.bytes;
         self.bytes -= self.keys.insert(place.clone(), hint).map_or(0, |old| old.bytes);
-        if self.met.ranges().count() > SPARE + self.bytes / FRAME {
+        if self.met.pieces() > SPARE + self.bytes / FRAME {
             // Where several take turns to stand in, it has gaps without end. What stands is left, in order.
             let standing = self.keys.values().flat_map(|hint| hint.known.standing.keys());
             self.met = standing.copied().collect::<BTreeSet<_>>().into_iter().collect();
-            assert!(self.met.ranges().count() < self.bytes / FRAME, "more stands than is counted");
+            assert!(self.met.pieces() < self.bytes / FRAME, "more stands than is counted");
         }
     }
 
@@ -225,7 +229,8 @@ impl Leaderless {
         let mut chosen: Vec<Offer> = Vec::new();
         let busy: NodeSet = self.hints.offers.values().map(|offer| offer.to).collect();
         let mut bytes: BTreeMap<NodeId, usize> = BTreeMap::new();
-        for (place, hint) in &self.hints.keys {
+        let mut onwards = self.hints.keys.range(&self.hints.cursor..);
+        for (place, hint) in onwards.by_ref().take(LOOKED_AT) {
             let aims = if self.is_for_any(now, hint) { &self.config.owners } else { &hint.owed };
             let aims = || aims.iter().filter(|owner| !busy.contains(*owner));
             let to = aims().find(|owner| !self.silent.contains(owner));
@@ -242,6 +247,9 @@ impl Leaderless {
             if chosen.len() == OFFERS {
                 break;
             }
+        }
+        if chosen.len() < OFFERS {
+            self.hints.cursor = onwards.next().map(|(place, _)| place.clone()).unwrap_or_default();
         }
         assert!(chosen.len() <= OFFERS, "too much at once");
         assert!(chosen.iter().all(|it| !busy.contains(it.to)), "more, before the last has arrived");

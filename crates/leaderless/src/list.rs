@@ -95,7 +95,7 @@ impl Leaderless {
                 last = hash - 1;
                 break;
             }
-            let ranges = held.known.standing.values().map(|it| it.after.ranges().count());
+            let ranges = held.known.standing.values().map(|it| it.after.pieces());
             bytes += key.len() + crate::message::RANGE * ranges.sum::<usize>();
             keys.push((key.clone(), outline(&held.known)));
         }

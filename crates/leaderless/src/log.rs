@@ -58,7 +58,7 @@ fn size(record: &Record) -> u64 {
     };
     let bytes = match record {
         Record::Key { key, known } | Record::Hint { key, known, .. } => key.len() + values(known),
-        Record::Clock { seen, .. } => FRAME * seen.ranges().count(),
+        Record::Clock { seen, .. } => FRAME * seen.pieces(),
         Record::Left { .. } => FRAME,
     };
     (bytes + FRAME) as u64

@@ -199,7 +199,7 @@ pub(crate) fn bytes(key: &[u8], known: &Known) -> usize {
 impl Message {
     /// About how many bytes of keys and values it carries, if it reads, writes or fetches them.
     pub fn cargo(&self) -> usize {
-        let whole = |key, known: &Known| bytes(key, known) + RANGE * known.seen.ranges().count();
+        let whole = |key, known: &Known| bytes(key, known) + RANGE * known.seen.pieces();
         match self {
             Message::Read { key, .. } => key.len(),
             Message::Answer { known, .. } => whole(b"".as_slice(), known),

@@ -194,7 +194,7 @@ impl Leaderless {
                 // What hints have met is in pieces while they go home, and adds nothing to the hint of this key.
                 let spare = self.config.spare_ranges;
                 all.merge(&self.table.whole(&place, spare, &Dots::default()));
-                if !self.config.owns() && self.hints.met.ranges().count() <= spare {
+                if !self.config.owns() && self.hints.met.pieces() <= spare {
                     all.seen.merge(&self.hints.met);
                 }
                 self.write(now, (context, place), wish, &all, out);

@@ -32,7 +32,7 @@ impl Seen {
 
     /// The brief, if that saves more than `spare` ranges.
     pub(crate) fn brief(&self, spare: usize) -> Option<&Dots> {
-        let (all, brief) = (self.all.ranges().count(), self.brief.ranges().count());
+        let (all, brief) = (self.all.pieces(), self.brief.pieces());
         assert!(brief <= all, "a brief that is longer than its clock");
         (all - brief > spare).then_some(&self.brief)
     }
@@ -60,7 +60,7 @@ impl Seen {
 
     /// It has caught up with this clock. Sessions that read here are shortened only by what is in the brief.
     pub(crate) fn caught_up(&mut self, other: &Dots) {
-        if other.ranges().count() <= FEW {
+        if other.pieces() <= FEW {
             other.ranges().for_each(|range| self.inherit(range));
         }
     }

@@ -53,7 +53,7 @@ pub struct Session {
 wire_struct!(Session { wrote, read, before });
 
 fn shorten(dots: &mut Dots, seen: &Dots) {
-    if dots.ranges().count() > RANGES {
+    if dots.pieces() > RANGES {
         dots.merge(seen);
     }
 }
@@ -119,7 +119,7 @@ impl Session {
 
     /// How many ranges it takes to say all this.
     pub fn ranges(&self) -> usize {
-        [&self.wrote, &self.read, &self.before].iter().map(|dots| dots.ranges().count()).sum()
+        [&self.wrote, &self.read, &self.before].iter().map(|dots| dots.pieces()).sum()
     }
 }
 

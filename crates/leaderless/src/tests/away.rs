@@ -143,3 +143,35 @@ fn who_doubts_its_clock_frees_nothing_and_its_tree_is_the_same() {
     let [one, two] = [1, 2].map(|id| cluster.core(id).table.tree.sum(crate::Part::ALL));
     assert_eq!(one, two);
 }
+
+/// Each time only some hints are looked at.
+#[test]
+fn hints_go_home_from_among_many_for_another_owner() {
+    let mut cluster = Cluster::new(3, 1);
+    for (away, keys) in [(2, 0..10), (3, 10..8_010)] {
+        cluster.away = std::vec![away];
+        cluster.fill(1, keys, 3);
+    }
+    assert_eq!(cluster.core(4).counts().hints, 8_010);
+    assert!(cluster.until(&[4], |it| it.core(4).counts().hints == 8_000));
+    cluster.away.clear();
+    assert!(cluster.until(&[4], |it| it.core(4).counts().hints == 0));
+}
+
+#[test]
+fn short_keys_are_fetched_some_thousands_at_a_time() {
+    let mut cluster = Cluster::new(2, 0);
+    cluster.fill(1, 0..5_000, 1);
+    cluster.cores[0].config.chunk_bytes = 1 << 20;
+    let mut first = Some(0);
+    let fetch = || {
+        let message = Message::Fetch { ticket: 1, first: first?, last: u64::MAX, have: Vec::new() };
+        cluster.step(1, Input::Message { from: NodeId(2), message });
+        let Some((.., Message::Fetched { keys, last, .. })) = cluster.mail.pop_back() else {
+            panic!()
+        };
+        first = last.checked_add(1);
+        Some(keys.len())
+    };
+    assert_eq!(std::iter::from_fn(fetch).collect::<Vec<_>>(), [4_096, 904]);
+}

@@ -16,7 +16,7 @@ fn hinted(others: u64, writes: u64, session: &mut Session) -> Cluster {
 fn a_hint_does_not_grow_with_the_writes_of_its_key() {
     let session = &mut Session::default();
     let mut cluster = hinted(1, 20_000, session);
-    let ranges: usize = cluster.core(3).hints.iter().map(|(_, it)| it.met.ranges().count()).sum();
+    let ranges: usize = cluster.core(3).hints.iter().map(|(_, it)| it.met.pieces()).sum();
     assert!(ranges <= 100 * 16, "{ranges} ranges");
     cluster.away = std::vec![1, 2];
     assert_eq!(cluster.read(3, 0, session).standing.len(), 1, "the session goes on there");
@@ -25,7 +25,7 @@ fn a_hint_does_not_grow_with_the_writes_of_its_key() {
 #[test]
 fn nor_does_an_answer_where_two_take_turns_to_stand_in() {
     let cluster = hinted(2, 20_000, &mut Session::default());
-    let ranges = cluster.core(3).look(&key(100)).seen.ranges().count();
+    let ranges = cluster.core(3).look(&key(100)).seen.pieces();
     assert!(ranges < 1_300, "{ranges} ranges");
 }
 

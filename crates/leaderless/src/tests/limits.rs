@@ -122,7 +122,7 @@ fn fetching(fetch_rate: u64, lost: u32) -> Duration {
                 if to == OWNER { (&mut full, NodeId(2)) } else { (&mut empty, OWNER) };
             mail.extend(hears(core, now, Input::Message { from, message }));
         }
-        let kept = empty.table.between(0, u64::MAX).map(|(_, it)| it.known.seen.ranges().count());
+        let kept = empty.table.between(0, u64::MAX).map(|(_, it)| it.known.seen.pieces());
         assert!(kept.max() <= Some(2), "a key keeps the gaps of a clock that is catching up");
     }
     now.since(begun)

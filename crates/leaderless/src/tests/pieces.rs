@@ -20,7 +20,7 @@ fn halfway(hinted: bool) -> Cluster {
     cluster.away = std::vec![3];
     let is_halfway = |it: &Cluster| it.core(2).counts().keys as u64 >= KEYS / 2;
     assert!(cluster.until(&[if hinted { 4 } else { 2 }], is_halfway));
-    assert!(cluster.core(2).clock().ranges().count() as u64 > KEYS / 5);
+    assert!(cluster.core(2).clock().pieces() as u64 > KEYS / 5);
     cluster.away.clear();
     cluster
 }
@@ -67,7 +67,7 @@ fn nor_does_a_session_or_what_it_writes() {
     cluster.read(2, KEYS, session);
     cluster.write(2, KEYS, 3, session);
     let (_, version) = cluster.core(1).look(&key(KEYS)).standing.pop_last().expect("it is there");
-    let ranges = [session.ranges(), version.after.ranges().count()];
+    let ranges = [session.ranges(), version.after.pieces()];
     assert!(ranges.iter().all(|it| *it < 32), "{ranges:?}");
 }
 
@@ -147,7 +147,7 @@ fn a_session_is_as_short_as_the_clock_of_one_that_has_caught_up() {
     }
     cluster.away = std::vec![3];
     assert!(cluster.until(&[2], |it| it.core(2).has_met(NodeId(1))));
-    assert_eq!(cluster.core(2).clock().ranges().count(), 40);
+    assert_eq!(cluster.core(2).clock().pieces(), 40);
     assert!(cluster.core(2).table.clock.brief(0).is_none(), "others' sessions hear only the brief");
     let session = &mut Session::default();
     (1..2_000).step_by(2).for_each(|nth| _ = cluster.read(2, nth, session));

@@ -591,7 +591,7 @@ impl Trial {
             let (counts, clock) = (core(owner).counts(), core(owner).clock());
             assert_eq!((counts.tombstones, counts.unsettled), (0, 0), "{owner} keeps {counts:?}");
             assert_eq!(clock, first.clock(), "{owner} and 1 have seen different things");
-            let ranges = clock.ranges().count();
+            let ranges = clock.pieces();
             assert!(ranges <= self.nodes.len(), "a clock in pieces: {clock}");
         }
     }
