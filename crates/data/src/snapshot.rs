@@ -7,6 +7,7 @@
 use crate::db::{Db, encode};
 use crate::entry::{Entry, PART};
 use crate::store::Store;
+use crate::value::Encoded;
 use std::collections::VecDeque;
 use stdx::Bytes;
 use storage::{Lookup, Table};
@@ -29,11 +30,17 @@ pub(crate) struct View {
 #[derive(Clone, Debug)]
 struct Leaving {
     key: Bytes,
-    entry: Entry,
-    /// The element that the next part begins with.
+    entry: Source,
+    /// Where the next part begins.
     next: usize,
     /// Whether all of it is here.
     whole: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Source {
+    Memory(Entry),
+    Disk(Box<Encoded>),
 }
 
 /// How long a part of a value is where so many bytes are `left`. Each repeats the key: one that is long would else be
@@ -54,10 +61,24 @@ impl View {
     /// Writes an entry, or as much of it as fits.
     fn write(&mut self, key: &[u8], entry: &Entry, max_bytes: usize, out: &mut Vec<u8>) {
         if entry.is_longer(max_bytes) || self.defers(max_bytes, out) {
-            let (key, entry) = (Bytes::from(key), entry.clone());
+            let (key, entry) = (Bytes::from(key), Source::Memory(entry.clone()));
             self.leaving.push_back(Leaving { key, entry, next: 0, whole: true });
         } else {
             encode(key, entry, out);
+        }
+    }
+
+    /// The same of its bytes.
+    fn write_encoded(&mut self, key: &[u8], entry: Vec<u8>, max_bytes: usize, out: &mut Vec<u8>) {
+        if entry.len() > max_bytes && Encoded::is_large(&entry) {
+            let (key, entry) = (Bytes::from(key), Source::Disk(Box::new(Encoded::new(entry))));
+            self.leaving.push_back(Leaving { key, entry, next: 0, whole: true });
+        } else if self.defers(max_bytes, out) {
+            self.write(key, &decode_all(&entry).expect("as the table wrote it"), max_bytes, out);
+        } else {
+            key.len().encode(out);
+            out.extend_from_slice(key);
+            out.extend_from_slice(&entry);
         }
     }
 
@@ -68,7 +89,10 @@ impl View {
         {
             one.key.encode(out);
             let (head, room) = (out.len(), room(&one.key, max_bytes.saturating_sub(out.len())));
-            let next = one.entry.encode_part(one.next, room, out);
+            let next = match &one.entry {
+                Source::Memory(entry) => entry.encode_part(one.next, room, out),
+                Source::Disk(entry) => entry.encode_part(one.next, room, out),
+            };
             if !one.whole {
                 out[head] = PART;
             }
@@ -87,7 +111,12 @@ impl Db {
             Store::Disk(table) => table.freeze(),
         }
         let arriving = self.arriving.as_deref().cloned();
-        let unfinished = arriving.map(|(key, entry)| Leaving { key, entry, next: 0, whole: false });
+        let unfinished = arriving.map(|(key, entry)| Leaving {
+            key,
+            entry: Source::Memory(entry),
+            next: 0,
+            whole: false,
+        });
         self.view = View { leaving: VecDeque::new(), unfinished };
     }
 
@@ -109,13 +138,7 @@ impl Db {
                     Lookup::Missing(ticket) => return Lookup::Missing(ticket),
                     Lookup::Ready(entries) => {
                         for (key, entry) in entries.unwrap_or_default() {
-                            if entry.len() > max_bytes || view.defers(max_bytes, &out) {
-                                let entry = decode_all(&entry).expect("as the table wrote it");
-                                view.write(&key, &entry, max_bytes, &mut out);
-                            } else {
-                                key.encode(&mut out);
-                                out.extend_from_slice(&entry);
-                            }
+                            view.write_encoded(&key, entry, max_bytes, &mut out);
                         }
                     }
                 },

@@ -6,7 +6,7 @@
 //! | `tree` | large ones: a counted B+ tree of runs, shared between versions |
 //! | `dict` | elements by a key of their own: the fields of a hash, the members of a set |
 //! | `hash`, `set`, `sorted`, `list`, `stream` | the five types |
-//! | `parts` | a collection as bytes, whole or in parts |
+//! | `parts`, `encoded` | a collection as bytes, whole or in parts; parts of those bytes |
 //! | `audit` | whether a large one is what its digest says |
 //!
 //! A collection's form follows from the commands that made it, as in Redis, and is kept by snapshots: the order of
@@ -14,6 +14,7 @@
 
 mod audit;
 mod dict;
+mod encoded;
 mod hash;
 mod list;
 mod parts;
@@ -24,6 +25,7 @@ pub(crate) mod stream;
 pub(crate) mod tree;
 
 pub(crate) use audit::Audit;
+pub(crate) use encoded::Encoded;
 pub use hash::Hash;
 pub use list::List;
 pub use set::Set;

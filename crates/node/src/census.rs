@@ -63,6 +63,8 @@ pub(crate) struct Census {
     pub(crate) unsettled: BTreeSet<GroupId>,
     /// Groups that have not caught up since the node started (`readiness`).
     pub(crate) behind: BTreeMap<GroupId, Option<crate::readiness::Goal>>,
+    /// Groups led here whose entries have left keys over that are due (`expiry`).
+    pub(crate) overdue: BTreeSet<GroupId>,
     pub(crate) scan: crate::compare::Scan,
 }
 
@@ -135,6 +137,7 @@ impl Census {
         self.state -= group.counted.bytes;
         self.queued -= group.counted.queued;
         self.unsettled.remove(&id);
+        self.overdue.remove(&id);
         self.behind.remove(&id);
         self.staging.remove(&id);
     }

@@ -13,6 +13,8 @@ const EXPIRY_PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT_PAUSE: Duration = Duration::from_millis(5);
 /// An entry removes a few keys and may bring a thousand, so up to so many ticks go together.
 const TICKS: usize = 256;
+/// And so many of all groups that are led here, two of each at least: their commits come in one turn.
+const TICKS_OF_ALL: usize = 2 * TICKS;
 /// Where each waits for its keys to be loaded, and requests behind them all.
 const TICKS_ON_DISK: usize = 8;
 /// And up to so many more for the keys that have come since the last: else writers would outrun them.
@@ -27,6 +29,7 @@ impl Node {
         }
         let keys = self.groups[&id].machine.keys();
         let most = if self.on_disk.contains(&id) { TICKS_ON_DISK } else { TICKS };
+        let most = (TICKS_OF_ALL / self.census.overdue.len().max(1)).clamp(2, most);
         let expiring = keys.map_or(0, |it| it.db.expiring());
         let come = self.groups[&id].expiring.map_or(0, |left| expiring.saturating_sub(left));
         let most = most + (come / EXPIRE_PER_ENTRY).min(TICKS_TO_KEEP_UP);
@@ -66,7 +69,9 @@ impl Node {
             Some(now.mono + wait.max(pause))
         });
         let deadline = waits.min();
-        if group.expiring.is_some() && !(is_left_over && group.raft.is_leading()) {
+        if is_left_over && group.raft.is_leading() {
+            self.census.overdue.insert(id);
+        } else if self.census.overdue.remove(&id) || group.expiring.is_some() {
             self.groups.get_mut(&id).expect("just seen").expiring = None;
         }
         // An earlier deadline that still stands is kept: it only costs a look.

@@ -202,3 +202,22 @@ fn keys_of_one_hash_fill_no_chunk_without_bounds() {
     }
     assert_eq!(copy.len(), 100);
 }
+
+#[test]
+fn the_bytes_of_a_large_collection_are_cut_as_it_would_be() {
+    use crate::value::Encoded;
+    let lines = ["SET k #", "HSET k # v", "SADD k m#", "ZADD k # m#", "LPUSH k #", "XADD k # f v"];
+    for (line, count) in lines.into_iter().flat_map(|it| [(it, 1), (it, 600)]) {
+        let mut db = Db::default();
+        (1..=count).for_each(|it| _ = run(&mut db, at(1, it), &line.replace('#', &it.to_string())));
+        run(&mut db, at(1, 700), "EXPIRE k 1000");
+        let entry = db.entry(b"k").unwrap();
+        assert_eq!(Encoded::is_large(&encode(entry)), entry.value.is_large(), "{line}");
+        for room in [1, 100, 1 << 20].into_iter().filter(|_| entry.value.is_large()) {
+            let (bytes, mut cut, mut made) = (Encoded::new(encode(entry)), Vec::new(), Vec::new());
+            core::iter::successors(Some(0), |at| bytes.encode_part(*at, room, &mut cut)).count();
+            core::iter::successors(Some(0), |at| entry.encode_part(*at, room, &mut made)).count();
+            assert_eq!(cut, made, "{line} {count} {room}");
+        }
+    }
+}

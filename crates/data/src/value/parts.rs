@@ -14,9 +14,14 @@ const VERSION: u8 = 1;
 /// Few elements.
 const SMALL: u8 = 0;
 /// Many elements, or there once were.
-const LARGE: u8 = 1;
+pub(super) const LARGE: u8 = 1;
 /// A small set in which only integers ever were.
 const INTEGERS: u8 = 2;
+
+/// How many strings an element has.
+pub(super) fn width(kind: u8) -> usize {
+    if matches!(kind, 2 | 4 | 6) { 2 } else { 1 }
+}
 
 impl Collection {
     /// As [`Value::encode_part`], without kind and form; how many elements it wrote.
@@ -186,8 +191,7 @@ impl Value {
             });
         }
         let form = u8::decode(&mut ahead)?;
-        let width = if matches!(kind, 2 | 4 | 6) { 2 } else { 1 };
-        for _ in 0..ahead.count()? * width {
+        for _ in 0..ahead.count()? * width(kind) {
             ahead.bytes()?;
         }
         *from = ahead;

@@ -117,13 +117,14 @@ fn the_cache_of_an_idle_table_that_has_to_share_it() {
 
 #[test]
 fn what_a_view_had_yet_to_show() {
-    let mut trio = Trio::with(1 << 20, |n| Config { snapshot_bytes: 64 << 20, ..roomy(n) });
+    let small_chunks = |n| Config { chunk_bytes: 1 << 10, snapshot_bytes: 64 << 20, ..roomy(n) };
+    let mut trio = Trio::with(1 << 20, small_chunks);
     trio.fill(0, "k");
     trio.run(0, 2, &["ATOLL BACKUP BEGIN default"]);
     trio.fill(0, "k");
     trio.commands(0, 2, &["ATOLL BACKUP END"]);
-    let counts = trio.sweeps(300);
-    assert!(takes_its_time(&counts[trio.led_by().unwrap()]), "{counts:?}");
+    // The keys of its first chunk are shown already, so the last turn finds the end as well.
+    assert_eq!(trio.sweeps(300)[trio.led_by().unwrap()], TURNS - 1);
 }
 
 /// Each key is in the table, and in the index of the log.
@@ -164,4 +165,22 @@ fn what_a_client_has_kept_until_it_was_told_to_keep_nothing() {
     trio.run(n, 2, &["SET z 1"]);
     assert_eq!(trio.given(n, 1), ">2 $10 invalidate *1 $1 z");
     assert!(!trio.nodes[n].0.core().tracks_any());
+}
+
+#[test]
+fn keys_of_many_groups_that_are_due_together() {
+    let mut cluster = super::leaders::Cluster::new(3, roomy);
+    cluster.does("KEYSPACE CREATE k PARTITIONS 48");
+    cluster.pass(10_000);
+    let script = "for/i=1,500/do/redis.call('set',KEYS[1]..i,1,'exat',20)/end".replace('/', "\n");
+    (0..200).for_each(|it| cluster.run(0, &format!("EVAL {script} 1 k:{{{it}}}")));
+    cluster.pass(500);
+    let mut left = Vec::new();
+    while left.last() != Some(&0) {
+        let states = cluster.core(0).groups().filter_map(|(_, it)| it.machine.keys());
+        left.push(states.map(|it| it.db.len()).sum::<usize>());
+        cluster.pass(5);
+    }
+    let most = left.windows(2).map(|two| two[0] - two[1]).max().unwrap();
+    assert!(left[0] == 100_000 && most < 30_000, "{most} of {}", left[0]);
 }
