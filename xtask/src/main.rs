@@ -63,7 +63,7 @@ const COMMANDS: &[Command] = &[
     },
     Command {
         name: "measure",
-        about: "[kills | budget | groups]: figures of the release binary; where a request goes; many groups",
+        about: "[kills | budget | groups | pauses]: figures of the release binary; where time goes; many groups",
         run: measure::run,
     },
     Command {

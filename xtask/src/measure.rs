@@ -1,11 +1,12 @@
-//! `cargo xtask measure [KILLS | budget | groups]`: figures of the release binary on this machine, as processes.
+//! `cargo xtask measure [KILLS | budget | groups | pauses]`: figures of the release binary, as processes.
 //!
-//! Writes docs/measurements/<date>.md; `budget` writes its table in docs/performance.md, `groups` prints.
+//! Writes docs/measurements/<date>.md; `budget` writes its table in docs/performance.md, the others print.
 //! `ATOLL` names a binary; without it a release build is made. Figures of
 //! one machine in one hour: compare only what was measured in the same run.
 
 pub(crate) mod cluster;
 mod groups;
+mod pauses;
 
 use crate::{Context, Outcome};
 use cluster::{Client, Cluster, Node};
@@ -30,6 +31,9 @@ pub(crate) fn run(context: &Context) -> Outcome {
         [] => KILLS,
         [word] if word == "budget" => return write_budget(&context.root),
         [word] if word == "groups" => return groups::run(&context.root),
+        [word, rest @ ..] if word == "pauses" => {
+            return pauses::run(&context.root, &rest.join(" "));
+        }
         [count] => count.parse().map_err(|_| format!("expected a number of kills: `{count}`"))?,
         [_, extra, ..] => return Err(format!("unexpected `{extra}`")),
     };

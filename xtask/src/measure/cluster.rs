@@ -267,18 +267,23 @@ impl Client {
 
     /// `total` bytes in values of `each`, pipelined, one key each.
     pub(crate) fn fill(&mut self, total: usize, each: usize) -> Result<(), String> {
-        let value = "x".repeat(each);
-        let count = total / each;
+        self.repeat(&format!("SET fill# {}", "x".repeat(each)), total / each)
+    }
+
+    /// So many commands, pipelined, each with its number for `#`.
+    pub(crate) fn repeat(&mut self, line: &str, count: usize) -> Result<(), String> {
         for first in (0..count).step_by(PIPELINE) {
             let mut bytes = Vec::new();
             let last = (first + PIPELINE).min(count);
-            (first..last).for_each(|n| encode(&["SET", &format!("fill{n}"), &value], &mut bytes));
+            for line in (first..last).map(|n| line.replace('#', &n.to_string())) {
+                encode(&line.split(' ').collect::<Vec<_>>(), &mut bytes);
+            }
             self.0.get_mut().write_all(&bytes).map_err(|e| e.to_string())?;
             for _ in first..last {
                 let mut reply = String::new();
                 self.reply(&mut reply)?;
-                if reply != "+OK\r\n" {
-                    return Err(format!("SET answers {reply}"));
+                if reply.starts_with('-') {
+                    return Err(format!("{line:.20} answers {}", reply.trim_end()));
                 }
             }
         }
