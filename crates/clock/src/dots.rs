@@ -104,9 +104,12 @@ impl Dots {
 
     /// Keeps only what is in `other` as well.
     pub fn intersect(&mut self, other: &Dots) {
-        let mut only_here = self.clone();
-        only_here.subtract(other);
-        self.subtract(&only_here);
+        let mut both = Vec::new();
+        for (node, first, last) in self.ranges() {
+            let met = other.onwards(Dot { node, count: first }).take_while(|it| it.0 <= last);
+            both.extend(met.map(|(start, end)| (node, start.max(first), end.min(last))));
+        }
+        self.0 = Ranges::Few(both);
     }
 
     /// First and last number of the range that `dot` is in, if any, and of all later ones of its node.

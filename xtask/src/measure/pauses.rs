@@ -1,5 +1,5 @@
 //! `cargo xtask measure pauses [WORD]`: for how long work that no client waits for holds a node up. Each case gets a
-//! cluster of its own, whose nodes are asked `PING` every millisecond. Some five minutes and 8 GB; prints Markdown.
+//! cluster of its own, whose nodes are asked `PING` every millisecond. Some five minutes and 4 GB; prints Markdown.
 
 use super::cluster::{Client, Cluster};
 use super::{Folder, Outcome, binary, head, millis, tell};
