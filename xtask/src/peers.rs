@@ -167,5 +167,9 @@ fn parse(words: &[String]) -> Result<Options, String> {
     if options.earlier.is_none() && options.systems == system::NAMES {
         options.systems.retain(|name| !system::is_earlier(name));
     }
-    Ok(options)
+    match (&options.earlier, options.systems.iter().any(|name| system::is_earlier(name))) {
+        (Some(_), false) => Err("--earlier needs `earlier` or `earlier-lease` in --systems".into()),
+        (None, true) => Err("`earlier` in --systems needs --earlier BINARY".into()),
+        _ => Ok(options),
+    }
 }

@@ -15,11 +15,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use clock::Dots;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Now, Position};
+use stdx::Duration;
 
 /// So many hints are offered at once.
 const OFFERS: usize = 64;
 /// Among so many: all may be for an owner that is away.
 const LOOKED_AT: usize = 16 * OFFERS;
+/// So soon the next are looked at, if an owner that is there has got none of its own.
+const SOON: Duration = Duration::from_millis(1);
 /// What a hint counts as beside its key, and each version beside its value.
 const FRAME: usize = 128;
 /// So many ranges name the writes of one hint exactly.
@@ -61,6 +64,8 @@ pub(crate) struct Hints {
     /// What all of them have met: a session that has written here goes on here, whichever key it reads.
     pub(crate) met: Dots,
     bytes: usize,
+    /// How many each owner is owed, if any.
+    debts: BTreeMap<NodeId, usize>,
     offers: BTreeMap<u64, Offer>,
     /// Where the next are looked for.
     cursor: Place,
@@ -118,7 +123,11 @@ impl Hints {
         let (bytes, changes) = (bytes(place, &known), self.changes);
         let hint = Hint { known, met, owed, since, at, changes, bytes };
         self.bytes += hint.bytes;
-        self.bytes -= self.keys.insert(place.clone(), hint).map_or(0, |old| old.bytes);
+        hint.owed.iter().for_each(|owner| *self.debts.entry(owner).or_default() += 1);
+        if let Some(old) = self.keys.insert(place.clone(), hint) {
+            self.bytes -= old.bytes;
+            self.discharge(&old.owed);
+        }
         if self.met.pieces() > SPARE + self.bytes / FRAME {
             // Where several take turns to stand in, it has gaps without end. What stands is left, in order.
             let standing = self.keys.values().flat_map(|hint| hint.known.standing.keys());
@@ -127,8 +136,16 @@ impl Hints {
         }
     }
 
+    fn discharge(&mut self, owners: &NodeSet) {
+        self.debts.retain(|owner, hints| {
+            *hints -= usize::from(owners.contains(*owner));
+            *hints > 0
+        });
+    }
+
     fn remove(&mut self, place: &Place) -> Option<Position> {
         let hint = self.keys.remove(place)?;
+        self.discharge(&hint.owed);
         self.met.subtract(&hint.met);
         self.bytes -= hint.bytes;
         hint.at
@@ -158,6 +175,8 @@ impl Hints {
         assert!(self.keys.values().all(|hint| !hint.owed.is_empty()), "a hint for nobody");
         let bytes: usize = self.keys.values().map(|hint| hint.bytes).sum();
         assert_eq!(bytes, self.bytes, "hints are counted wrongly");
+        let owed: usize = self.keys.values().map(|hint| hint.owed.len()).sum();
+        assert_eq!(owed, self.debts.values().sum(), "what is owed is counted wrongly");
         assert!(!self.keys.is_empty() || self.met.is_empty(), "it claims to hold what is gone");
     }
 }
@@ -251,6 +270,12 @@ impl Leaderless {
         if chosen.len() < OFFERS {
             self.hints.cursor = onwards.next().map(|(place, _)| place.clone()).unwrap_or_default();
         }
+        let is_there = |owner| self.config.keeps(owner) && !self.silent.contains(&owner);
+        let is_passed_over = |owner: &NodeId| !busy.contains(*owner) && !bytes.contains_key(owner);
+        let is_due = self.hints.debts.keys().any(|it| is_there(*it) && is_passed_over(it));
+        if is_due && chosen.len() < OFFERS && self.hints.len() > LOOKED_AT {
+            self.timers.no_later(Timer::Handoff, now.mono + SOON);
+        }
         assert!(chosen.len() <= OFFERS, "too much at once");
         assert!(chosen.iter().all(|it| !busy.contains(it.to)), "more, before the last has arrived");
         for offer in chosen {
@@ -280,17 +305,18 @@ impl Leaderless {
         let hint = self.hints.keys.get_mut(&offer.place);
         let careless = self.config.planted.is(Mutant::SettleNewerHint);
         if let Some(hint) = hint.filter(|hint| hint.changes == offer.changes || careless) {
-            hint.owed.remove(offer.to);
-            if any {
-                hint.owed.clear();
-            }
-            if hint.owed.is_empty() {
+            let told: NodeSet = hint.owed.iter().filter(|it| any || *it == offer.to).collect();
+            told.iter().for_each(|owner| _ = hint.owed.remove(owner));
+            let is_settled = hint.owed.is_empty();
+            self.hints.discharge(&told);
+            if is_settled {
                 let before = self.hints.remove(&offer.place);
                 self.log.forget(before);
             }
             self.write_hint(&offer.place, out);
         }
-        if self.hints.offers.is_empty() {
+        // An owner that answers does not wait for one that does not.
+        if self.hints.offers.values().all(|it| it.to != offer.to) {
             self.offer(now, out);
         }
         Ok(())

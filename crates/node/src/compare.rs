@@ -275,7 +275,7 @@ impl Node {
     ) {
         // Nobody is to get this state, not a client, a follower, or a start that finds it as a snapshot.
         self.end_view(id);
-        self.unclaimed.forget(id);
+        self.forget_answers(id);
         // Its log is whole, only its state is not: another may lead at once.
         self.drive(now, id, Input::Request(raft::Request::StepDown), out);
         let Some(group) = self.groups.get_mut(&id) else { return };

@@ -40,7 +40,8 @@ struct Load {
     /// Since when it waits; once it has left, since when it travels.
     since: Instant,
     answer: Option<Outcome>,
-    answers_write: bool,
+    /// Of the answer to a write: since when. It keeps its place by that, though `since` is renewed.
+    owed: Option<Instant>,
 }
 
 /// What waits for one link, and what is on it.
@@ -81,7 +82,7 @@ impl Freight {
         self.lanes
             .values()
             .flat_map(|it| it.line.iter().chain(&it.travelling))
-            .any(|it| it.answers_write)
+            .any(|it| it.owed.is_some())
     }
 
     /// It was refused or lost: another copy may go.
@@ -117,7 +118,9 @@ impl Lane {
         long: Duration,
         may_go: impl Fn(&Load) -> bool,
     ) -> Option<Load> {
-        if let Some(at) = self.line.iter().position(|it| it.answers_write) {
+        if let Some((_, at)) =
+            self.line.iter().zip(0..).filter_map(|(it, at)| Some((it.owed?, at))).min()
+        {
             return self.take(at);
         }
         let oldest = self.line.iter().position(&may_go)?;
@@ -163,7 +166,7 @@ impl Node {
             bytes: bytes as u64,
             since: now.mono,
             answer: None,
-            answers_write: false,
+            owed: None,
         };
         self.line_up(hop, load);
     }
@@ -187,10 +190,8 @@ impl Node {
         let has_room = held < IN_LINE || self.is_kept(group, asker);
         if has_room && !self.freight.carries(now, asker) {
             let (to, bytes, answer) = (asker.node, weight as u64, Some(outcome));
-            self.line_up(
-                hop,
-                Load { asker, group, to, bytes, since: now.mono, answer, answers_write },
-            );
+            let owed = answers_write.then_some(now.mono);
+            self.line_up(hop, Load { asker, group, to, bytes, since: now.mono, answer, owed });
         } else if !has_room && answers_write {
             self.send_answer(group, asker, outcome, out);
         }
@@ -250,7 +251,7 @@ impl Node {
             lane.held += load.held();
             lane.line.push_back(Load { since: now.mono, ..load });
         }
-        for load in lost.iter_mut().filter(|it| it.answers_write) {
+        for load in lost.iter_mut().filter(|it| it.owed.is_some()) {
             if let Some(outcome) = load.answer.take() {
                 self.send_answer(load.group, load.asker, outcome, out);
             }

@@ -262,7 +262,7 @@ impl Node {
                 Timer::Pause => self.unpause(),
                 Timer::Compare => {
                     self.compare(now, out);
-                    self.unclaimed.expire(now);
+                    self.expire_answers(now);
                     if self.may_have_moved() {
                         self.register(now, true, out);
                     }

@@ -32,7 +32,11 @@ pub(crate) struct Sweep {
 impl Sweep {
     /// Takes what FLUSHDB has left in a state.
     pub(crate) fn collect(&mut self, machine: &mut Machine) {
-        self.flushed.extend(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
+        self.add(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
+    }
+
+    pub(crate) fn add(&mut self, flushed: Option<Flushed>) {
+        self.flushed.extend(flushed);
     }
 
     /// Ends a state's view, and takes what only that has kept.
@@ -41,7 +45,7 @@ impl Sweep {
         self.collect(machine);
     }
 
-    /// Takes what a replica over quorums has given up.
+    /// Takes what else was given up.
     pub(crate) fn pick_up(&mut self, litter: Litter) {
         if !litter.is_empty() {
             self.litter.add(litter);

@@ -58,15 +58,11 @@ impl Db {
     /// was right at the end of the table; that it was wrong there, or at the end of a large collection. From then on it
     /// is right. Not so of a table on disk, which is taken to be: its blocks have checksums.
     pub fn check_sum(&mut self, mut bytes: usize) -> Option<bool> {
-        self.remains.free(); // Also where nobody writes.
         if self.disk().is_some() {
             return Some(true);
         }
-        if let Some(audits) = self.audits.take() {
-            return self.audit(*audits, &mut bytes);
-        }
         loop {
-            let met = self.meet_next(&mut bytes);
+            let met = self.audits.take().map_or_else(|| self.meet_next(&mut bytes), |it| *it);
             let verdict = self.audit(met, &mut bytes);
             if verdict.is_some() || bytes == 0 {
                 return verdict;

@@ -57,6 +57,13 @@ impl Db {
             .then(|| Flushed { entries, ..indexes.map_or_else(Flushed::default, |it| *it) })
     }
 
+    /// What is left of removed collections. Each write frees some of that, which keeps writers from outrunning
+    /// whoever frees; so this is for now and then.
+    pub fn take_remains(&mut self) -> Option<Flushed> {
+        let is_any = self.remains.free_one();
+        is_any.then(|| Flushed { values: take(&mut self.remains), ..Flushed::default() })
+    }
+
     /// Nobody needs the state any more: all that it holds in memory, to be freed.
     pub fn dissolve(mut self) -> impl Iterator<Item = Flushed> {
         let earlier = self.take_flushed();

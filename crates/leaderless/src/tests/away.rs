@@ -158,6 +158,26 @@ fn hints_go_home_from_among_many_for_another_owner() {
     assert!(cluster.until(&[4], |it| it.core(4).counts().hints == 0));
 }
 
+/// They took a tenth of a second for each thousand of the others.
+#[test]
+fn and_do_not_wait_for_them() {
+    let mut cluster = Cluster::new(3, 1);
+    for (away, keys) in [(3, 10..20_010), (2, 0..10)] {
+        cluster.away = std::vec![away];
+        cluster.fill(1, keys, 3);
+    }
+    cluster.away = std::vec![3];
+    cluster.cores[3].silent = [NodeId(3)].into();
+    let began = cluster.now.mono;
+    while cluster.core(4).hints.iter().any(|(_, it)| it.owed.contains(NodeId(2))) {
+        cluster.now.mono = cluster.now.mono.max(cluster.core(4).deadline().unwrap());
+        cluster.step(4, Input::Deadline);
+        cluster.deliver(&|_| false);
+    }
+    let took = cluster.now.mono.since(began);
+    assert!(took < Duration::from_millis(300), "{took:?}");
+}
+
 #[test]
 fn short_keys_are_fetched_some_thousands_at_a_time() {
     let mut cluster = Cluster::new(2, 0);

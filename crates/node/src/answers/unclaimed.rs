@@ -11,10 +11,13 @@ use crate::message::GroupId;
 use crate::proposal::Outcome;
 use crate::state::Node;
 use alloc::collections::BTreeMap;
-use stdx::{Duration, Instant, Now};
+use alloc::vec::Vec;
+use stdx::{Duration, Instant, Litter, Now};
 
 /// A gateway says what it has only with its next write, which may never come.
 const KEPT_FOR: Duration = Duration::from_secs(60);
+/// So many bytes of an answer count as one piece for the sweep.
+const PIECE: u64 = 256;
 
 #[derive(Clone, Debug)]
 struct Answer {
@@ -39,18 +42,16 @@ impl Unclaimed {
             .map(|it| &it.outcome)
     }
 
-    /// A replica is not to be believed.
-    pub(crate) fn forget(&mut self, id: GroupId) {
-        self.drop_if(|group, _| group == id);
-    }
-
-    pub(crate) fn expire(&mut self, now: Now) {
-        self.drop_if(|_, it| now.mono.since(it.since) > KEPT_FOR);
-    }
-
-    fn drop_if(&mut self, goes: impl Fn(GroupId, &Answer) -> bool) {
-        let gone = self.answers.extract_if(.., |(id, ..), it| goes(*id, it));
-        self.bytes -= gone.map(|(_, it)| it.bytes).sum::<u64>();
+    fn take_if(&mut self, goes: impl Fn(GroupId, Asker, &Answer) -> bool) -> Litter {
+        let gone = self.answers.extract_if(.., |(id, _, asker), it| goes(*id, *asker, it));
+        let gone: Vec<Answer> = gone.map(|(_, it)| it).collect();
+        self.bytes -= gone.iter().map(|it| it.bytes).sum::<u64>();
+        let mut litter = Litter::default();
+        if !gone.is_empty() {
+            // Each is freed at once, as it was made; the next waits for its weight.
+            litter.add(gone.into_iter().flat_map(|it| 0..it.bytes / PIECE));
+        }
+        litter
     }
 
     /// Drops the oldest answers to the gateway of `asker`, as far as it has told the group that it has them.
@@ -71,18 +72,43 @@ impl Unclaimed {
 impl Node {
     /// Keeps what a gateway without a replica is told, if its session does not, and there is room.
     pub(super) fn keep_answer(&mut self, now: Now, id: GroupId, asker: Asker, outcome: &Outcome) {
-        let (kept, state) = (&mut self.unclaimed, &self.groups[&id].machine);
-        kept.release(id, asker, state);
+        self.unclaimed.release(id, asker, &self.groups[&id].machine);
         let Outcome::Done(replies) = outcome else { return };
         if is_memorable(replies)
-            || kept.bytes >= self.config.snapshot_bytes
-            || kept.get(id, asker).is_some()
+            || self.unclaimed.get(id, asker).is_some()
+            || !self.has_room_to_keep(now)
         {
             return;
         }
         let bytes = replies.iter().map(|it| (it.weight() + unshared(it)) as u64).sum();
         let answer = Answer { outcome: outcome.clone(), bytes, since: now.mono };
-        kept.answers.insert((id, state.has_waited(asker), asker), answer);
-        kept.bytes += bytes;
+        let has_waited = self.groups[&id].machine.has_waited(asker);
+        self.unclaimed.answers.insert((id, has_waited, asker), answer);
+        self.unclaimed.bytes += bytes;
+    }
+
+    /// Most answers have long arrived, though nobody has said so: they yield to a new one
+    /// once a usual request would have ended, and its gateway's wait for a forgotten answer too.
+    fn has_room_to_keep(&mut self, now: Now) -> bool {
+        if self.unclaimed.bytes >= self.config.snapshot_bytes {
+            self.drop_answers_older(now, 2 * self.config.request_timeout);
+        }
+        self.unclaimed.bytes < self.config.snapshot_bytes
+    }
+
+    pub(crate) fn expire_answers(&mut self, now: Now) {
+        self.drop_answers_older(now, KEPT_FOR);
+    }
+
+    /// But for those that are still on their way.
+    fn drop_answers_older(&mut self, now: Now, age: Duration) {
+        self.sweep.pick_up(self.unclaimed.take_if(|_, asker, it| {
+            now.mono.since(it.since) > age && !self.freight.carries(now, asker)
+        }));
+    }
+
+    /// A replica is not to be believed.
+    pub(crate) fn forget_answers(&mut self, id: GroupId) {
+        self.sweep.pick_up(self.unclaimed.take_if(|group, _, _| group == id));
     }
 }

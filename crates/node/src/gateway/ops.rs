@@ -186,8 +186,9 @@ impl Node {
     /// At a retry, or to a new leader. Not a wait whose client has gone meanwhile: it would take the next push along.
     fn submit_late(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         self.hang_up_if_ended(number, out);
+        // What one leader has not kept, the next has hardly kept either: they have the same room.
         match self.gateway.ops.get(&number).is_some_and(|op| op.forgotten.is_some()) {
-            true => self.resolve(now, number, Outcome::Forgotten, out), // No leader would say more.
+            true => self.resolve(now, number, Outcome::Forgotten, out),
             false => self.submit(now, number, out),
         }
     }

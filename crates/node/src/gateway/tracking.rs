@@ -377,11 +377,14 @@ impl Node {
         tracked.authors.retain(|(of, _), _| !lost(*of));
         let mut all: BTreeSet<ConnId> = tracked.prefixes.values().flatten().copied().collect();
         let first = (group.unwrap_or(0), Bytes::default());
-        if tracked.readers.range(&first..).next().is_some_and(|((of, _), _)| lost(*of)) {
-            let keeps =
-                |it: &Tracking| it.keys.range(&first..).next().is_some_and(|(of, _)| lost(*of));
-            all.extend(tracked.clients.iter().filter(|id| conns[id].tracking.iter().any(keeps)));
-        }
+        // By the keys or by the clients, whichever are fewer: a million of one, or a thousand groups times the other.
+        let readers = tracked.readers.range(&first..).take_while(|((of, _), _)| lost(*of));
+        let mut readers = readers.flat_map(|(_, readers)| readers);
+        let few: BTreeSet<ConnId> = readers.by_ref().take(tracked.clients.len()).copied().collect();
+        let suspects = if readers.next().is_none() { &few } else { &tracked.clients };
+        let keeps = |it: &Tracking| it.keys.range(&first..).next().is_some_and(|(of, _)| lost(*of));
+        let tracking = |id| conns.get(id).and_then(|conn| conn.tracking.as_ref());
+        all.extend(suspects.iter().filter(|id| tracking(id).is_some_and(keeps)));
         for id in all {
             let Gateway { conns, tracked, .. } = &mut self.gateway;
             let tracking = conns.get_mut(&id).and_then(|conn| conn.tracking.as_mut());

@@ -608,5 +608,19 @@ fn long_strings_are_scanned_a_few_at_a_time_and_to_the_end() {
 
 #[test]
 fn a_long_list_is_scanned_without_a_break_and_then_left_alone() {
-    assert_eq!(Trio::heavy("RPUSH k").scans(), [390, 0, 390, 0, 0, 390]);
+    assert_eq!(Trio::heavy("RPUSH k").scans(), [390, 0, 0, 390]);
+}
+
+#[test]
+fn other_keyspaces_do_not_pay_for_it() {
+    let mut trio = Trio::heavy("RPUSH k");
+    trio.does(&["KEYSPACE CREATE other", "SET other:k v"]);
+    assert_eq!(trio.scans(), [390]);
+    let n = trio.follower(DEFAULT_GROUP + 1);
+    trio.tamper(n, |core| {
+        let group = core.groups.get_mut(&(DEFAULT_GROUP + 1)).unwrap();
+        group.machine.keys_mut().unwrap().db.spoil(b"other:k");
+    });
+    assert_eq!(trio.scans(), [0]);
+    assert_eq!(trio.told(n, |it| matches!(it, Event::SumWrong { .. })), 1);
 }

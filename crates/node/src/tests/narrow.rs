@@ -463,8 +463,12 @@ impl Cluster {
     /// So many new clients of a node say the same at once.
     fn crowd(&mut self, n: usize, clients: u64, line: &str) {
         self.heard[n].clear();
+        self.join_crowd(n, 100..100 + clients, line);
+    }
+
+    fn join_crowd(&mut self, n: usize, conns: core::ops::Range<u64>, line: &str) {
         let host = &mut self.nodes[n].as_mut().unwrap().0;
-        for conn in (100..100 + clients).map(ConnId) {
+        for conn in conns.map(ConnId) {
             let commands = vec![line.split(' ').map(str::as_bytes).collect()];
             host.request(Request::Open { conn, address: String::new() }).unwrap();
             host.request(Request::Commands { conn, commands }).unwrap();
@@ -619,6 +623,31 @@ fn what_is_popped_is_not_dropped_for_having_waited_long() {
         assert!(cluster.link().bulk < 81 * 20_100, "{} bytes", cluster.link().bulk);
         assert_eq!(cluster.link().longest / RATE > 300, room == LITTLE);
     }
+}
+
+/// Else the clients that have waited longest would meet their deadlines.
+#[test]
+fn nor_does_it_lose_its_place() {
+    let mut cluster = popping(80, "BLPOP k0:q 0");
+    cluster.pass(3_000);
+    (0..10).for_each(|_| cluster.run(0, &format!("RPUSH k0:later {}", "v".repeat(20_001))));
+    cluster.join_crowd(2, 1_000..1_010, "BLPOP k0:later 0");
+    cluster.pass(8_000);
+    let (first, later) = cluster.heard[2].split_once("$20001").unwrap();
+    assert_eq!([first.matches("$20000").count(), later.matches("$20001").count()], [80, 9]);
+}
+
+/// Their gateway has not written there again, so it has not said that it has them.
+#[test]
+fn answers_that_have_long_arrived_make_room_for_one_that_is_lost() {
+    let mut cluster = popping_with(LITTLE, 2, "BLPOP k0:q 0");
+    cluster.run(0, &format!("RPUSH k0:later {}", "v".repeat(20_001)));
+    cluster.pass(11_000);
+    cluster.ask(2, "LPOP k0:later");
+    cluster.pass(60);
+    *cluster.link() = Narrow::default();
+    cluster.pass(4_000);
+    assert!(cluster.heard[2].contains("$20001"), "{:.100}", cluster.heard[2].replace('v', ""));
 }
 
 #[test]

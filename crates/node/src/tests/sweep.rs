@@ -2,7 +2,7 @@
 
 use super::{Trio, config};
 use crate::sweep::PIECES;
-use crate::{Config, ConnId};
+use crate::{Config, ConnId, DEFAULT_GROUP};
 use stdx::NodeId;
 
 const TURNS: usize = 5;
@@ -183,4 +183,20 @@ fn keys_of_many_groups_that_are_due_together() {
     }
     let most = left.windows(2).map(|two| two[0] - two[1]).max().unwrap();
     assert!(left[0] == 100_000 && most < 30_000, "{most} of {}", left[0]);
+}
+
+#[test]
+fn a_collection_that_is_removed_where_nobody_writes_afterwards() {
+    let mut trio = Trio::with(1 << 20, roomy);
+    let push = |_| ["RPUSH", "k"].into_iter().chain(["element"; 2_000]).collect();
+    trio.run_all(0, ConnId(1), (0..100).map(push).collect());
+    trio.run(0, 1, &["DEL k"]);
+    let has_remains = |trio: &Trio| {
+        let keys = trio.nodes[0].0.core().groups[&DEFAULT_GROUP].machine.keys();
+        keys.unwrap().db.clone().take_remains().is_some()
+    };
+    trio.turns(100);
+    assert!(has_remains(&trio));
+    trio.turns(10_000);
+    assert!(!has_remains(&trio) && trio.sweeps(10) == [0; 3]);
 }
