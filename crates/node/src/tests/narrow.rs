@@ -650,6 +650,18 @@ fn answers_that_have_long_arrived_make_room_for_one_that_is_lost() {
     assert!(cluster.heard[2].contains("$20001"), "{:.100}", cluster.heard[2].replace('v', ""));
 }
 
+/// They would go out of turn, all at once.
+#[test]
+fn answers_that_still_wait_make_no_room() {
+    let mut cluster = popping_with(200 * 20_000, 200, "BLPOP k0:q 0");
+    cluster.run(0, &format!("RPUSH k0:later {}", "v".repeat(20_001)));
+    cluster.pass(11_000);
+    cluster.ask(2, "BLPOP k0:later 0");
+    cluster.pass(12_000);
+    assert_eq!(cluster.heard[2].matches("$2000").count(), 201);
+    assert!(cluster.link().longest / RATE <= 300, "{} bytes", cluster.link().longest);
+}
+
 #[test]
 fn nor_because_it_is_kept_where_nobody_asks_any_more() {
     let mut cluster = popping(80, "BLPOP k0:q 0");

@@ -2,7 +2,7 @@
 
 use super::{Trio, config};
 use crate::sweep::PIECES;
-use crate::{Config, ConnId, DEFAULT_GROUP};
+use crate::{Config, ConnId, DEFAULT_GROUP, Request};
 use stdx::NodeId;
 
 const TURNS: usize = 5;
@@ -199,4 +199,21 @@ fn a_collection_that_is_removed_where_nobody_writes_afterwards() {
     assert!(has_remains(&trio));
     trio.turns(10_000);
     assert!(!has_remains(&trio) && trio.sweeps(10) == [0; 3]);
+}
+
+/// Whether they are found by their keys or among all clients. The third keeps nothing of that group.
+#[test]
+fn all_who_keep_keys_of_a_group_hear_of_its_flush() {
+    for first in ["GET a", "MGET a b c d"] {
+        let mut trio = Trio::after(&["KEYSPACE CREATE other"]);
+        let n = trio.led_by().unwrap();
+        trio.turns(2_000);
+        for (conn, read) in [(10, first), (11, "GET z"), (12, "GET other:z")] {
+            trio.ask(n, Request::Open { conn: ConnId(conn), address: String::new() });
+            trio.run(n, conn, &["HELLO 3", "CLIENT TRACKING ON", read]);
+        }
+        trio.run(n, 2, &["FLUSHDB"]);
+        let told = [10, 11, 12].map(|conn| trio.given(n, conn) == ">2 $10 invalidate _");
+        assert_eq!(told, [true, true, false], "{first}");
+    }
 }
