@@ -592,7 +592,18 @@ fn popping(clients: u64, line: &str) -> Cluster {
 const LITTLE: u64 = 32 << 10;
 
 fn popping_with(room: u64, clients: u64, line: &str) -> Cluster {
-    let mut cluster = Cluster::led_by_first(1, "memory", room);
+    popping_at(Cluster::led_by_first(1, "memory", room), clients, line)
+}
+
+/// The second keyspace has one more element. A write to it says nothing of the answers of the first.
+fn popping_beside_another(room: u64, clients: u64) -> Cluster {
+    let mut cluster = Cluster::led_by_first(2, "memory", room);
+    cluster.does("KEYSPACE MOVE k1 TO 1,2");
+    cluster.run(0, &format!("RPUSH k1:q {}", "v".repeat(20_001)));
+    popping_at(cluster, clients, "BLPOP k0:q 0")
+}
+
+fn popping_at(mut cluster: Cluster, clients: u64, line: &str) -> Cluster {
     cluster.does("KEYSPACE MOVE k0 TO 1,2");
     (0..clients).for_each(|_| cluster.run(0, &format!("RPUSH k0:q {}", "v".repeat(20_000))));
     cluster.pass(3_000);
@@ -637,13 +648,12 @@ fn nor_does_it_lose_its_place() {
     assert_eq!([first.matches("$20000").count(), later.matches("$20001").count()], [80, 9]);
 }
 
-/// Their gateway has not written there again, so it has not said that it has them.
+/// Their gateway has not written to their group again, so it has not said that it has them.
 #[test]
 fn answers_that_have_long_arrived_make_room_for_one_that_is_lost() {
-    let mut cluster = popping_with(LITTLE, 2, "BLPOP k0:q 0");
-    cluster.run(0, &format!("RPUSH k0:later {}", "v".repeat(20_001)));
+    let mut cluster = popping_beside_another(LITTLE, 2);
     cluster.pass(11_000);
-    cluster.ask(2, "LPOP k0:later");
+    cluster.ask(2, "LPOP k1:q");
     cluster.pass(60);
     *cluster.link() = Narrow::default();
     cluster.pass(4_000);
@@ -653,10 +663,9 @@ fn answers_that_have_long_arrived_make_room_for_one_that_is_lost() {
 /// They would go out of turn, all at once.
 #[test]
 fn answers_that_still_wait_make_no_room() {
-    let mut cluster = popping_with(200 * 20_000, 200, "BLPOP k0:q 0");
-    cluster.run(0, &format!("RPUSH k0:later {}", "v".repeat(20_001)));
+    let mut cluster = popping_beside_another(200 * 20_000, 200);
     cluster.pass(11_000);
-    cluster.ask(2, "BLPOP k0:later 0");
+    cluster.ask(2, "BLPOP k1:q 0");
     cluster.pass(12_000);
     assert_eq!(cluster.heard[2].matches("$2000").count(), 201);
     assert!(cluster.link().longest / RATE <= 300, "{} bytes", cluster.link().longest);
