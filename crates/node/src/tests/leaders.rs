@@ -48,11 +48,16 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn new(count: u64, configure: impl Fn(u64) -> Config + 'static) -> Cluster {
+        Cluster::configured(count, Box::new(configure))
+    }
+
+    /// Apart, so that it is compiled once and not for each test.
+    fn configured(count: u64, configure: Box<dyn Fn(u64) -> Config>) -> Cluster {
         let size = usize::try_from(count).unwrap();
         let mut cluster = Cluster {
             nodes: (0..size).map(|_| None).collect(),
             down: (0..size).map(|_| Some(SimDisk::default())).collect(),
-            configure: Box::new(configure),
+            configure,
             mail: VecDeque::new(),
             engines: (0..size).map(|_| engine().0).collect(),
             writes: (0..size).map(|_| None).collect(),

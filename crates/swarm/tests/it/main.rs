@@ -28,6 +28,9 @@ mod witnesses;
 
 use std::sync::Once;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A failed invariant is a verdict here: its message is in the report, and need not be printed as well.
 fn quiet() {
     static ONCE: Once = Once::new();

@@ -98,11 +98,14 @@ fn is_shrunk(
 #[test]
 fn a_read_from_a_follower_shrinks() {
     // A race, whose timing hangs on what else is asked: of ten seeds nine kept five requests at most, and one 178.
-    // Which comes first changes with the node's timing, so the middle one of three is judged.
+    // Which comes first changes with the node's timing, so the middle one of three is judged, or the larger of two small.
     crate::quiet();
     let mutant = Mutant::ReadAtFollower;
-    let mut all: Vec<(Plan, Plan)> =
-        all_failing(mutant).take(3).map(|it| (shrunk(&it), it)).collect();
+    let mut each = all_failing(mutant).map(|it| (shrunk(&it), it));
+    let mut all: Vec<(Plan, Plan)> = each.by_ref().take(2).collect();
+    if all.iter().any(|(small, _)| small.requests.len() > 8) {
+        all.extend(each.next());
+    }
     all.sort_by_key(|(small, _)| small.requests.len());
     let (small, plan) = &all[1];
     is_shrunk(mutant, (plan, small), 4, 8);
