@@ -91,6 +91,7 @@ fn config(node: u64, others_wait: u64) -> Config {
         max_value: 16 << 20,
         election: (Duration::from_millis(300), wait),
         heartbeat: Duration::from_millis(50),
+        crowd: node::CROWD,
         detector: node::Detector::default(),
         replace_after: None,
         rebalance: false,

@@ -38,6 +38,7 @@ pub(crate) fn config(cluster: &str, node: NodeId, members: Vec<node::Member>) ->
         max_value: MAX_VALUE,
         election: ELECTION,
         heartbeat: HEARTBEAT,
+        crowd: node::CROWD,
         detector: node::Detector::default(),
         replace_after: None,
         rebalance: true,

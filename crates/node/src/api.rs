@@ -308,6 +308,9 @@ pub struct Config {
     pub election: (Duration, Duration),
     /// Raft's heartbeat interval.
     pub heartbeat: Duration,
+    /// With so many timers, nearly each of a group that was awake lately, the node is crowded
+    /// ([`raft::Config::crowded`]): [`CROWD`], but for the simulator, which has few groups.
+    pub crowd: usize,
     /// How a silent peer is judged.
     pub detector: Detector,
     /// A node that is silent for so long is given up by itself: what it holds is made anew on others. None: never.
@@ -335,6 +338,9 @@ pub struct Config {
     /// The bug a test plants, if any.
     pub planted: Planted,
 }
+
+/// The usual [`Config::crowd`].
+pub const CROWD: usize = 48;
 
 /// How clients are met.
 #[derive(Clone, Debug, Default)]

@@ -8,6 +8,7 @@ use crate::api::Event;
 use crate::catalog::CATALOG_GROUP;
 use crate::gather::Rounds;
 use crate::group::{Asker, Queue};
+use crate::level::{DISKLESS_READS, QUIET_READS};
 use crate::message::{Content, GroupId, Record};
 use crate::proposal::{Body, Operation, Proposal};
 use crate::seal;
@@ -23,8 +24,6 @@ use stdx::{NodeId, Now, Position};
 /// Entries of so many bytes are applied a turn after their commit: disks and peers get this turn's work first, and do
 /// it meanwhile.
 const LATER_BYTES: usize = 16 << 10;
-/// A node with so many timers is crowded ([`raft::Config::crowded`]): nearly each is of a group that was awake lately.
-const CROWDED: usize = 48;
 
 impl Node {
     /// Steps a group's core and passes on what it emits; what it says is queued for [`Node::settle`].
@@ -42,9 +41,9 @@ impl Node {
         let effects = &mut self.effects.0;
         effects.rebase(out);
         // Declarations wait until every node has heard of the catalog's commits.
-        group.raft.set_crowded(self.timers.len() >= CROWDED && id != CATALOG_GROUP);
+        group.raft.set_crowded(self.timers.len() >= self.config.crowd && id != CATALOG_GROUP);
         group.raft.set_unfit(group.is_quarantined());
-        group.raft.set_confirms(self.level >= crate::level::DISKLESS_READS);
+        group.raft.set_confirms(self.level >= DISKLESS_READS, self.level >= QUIET_READS);
         group.raft.step(now, input, effects);
         group.raft.check();
         self.census.look(id, group);

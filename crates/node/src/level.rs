@@ -43,6 +43,7 @@
 //! | | entries of the fifth edition |
 //! | 24 | entries of the sixth; a split that waits for a drop says so |
 //! | 25 | entries of the seventh; an operator sets a keyspace's time back |
+//! | 26 | on a crowded node, groups stay quiet while they are read |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -57,7 +58,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 25;
+pub const LEVEL: u16 = 26;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -214,6 +215,8 @@ pub(crate) const CREATE_WITHOUT: u16 = 23;
 pub(crate) const NAMES_DROP: u16 = 24;
 /// And a time that goes back.
 pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
+/// And rounds for reads that wake no follower.
+pub(crate) const QUIET_READS: u16 = 26;
 /// And who is to lead.
 pub(crate) const LEADER: (u16, &str) = (7, "KEYSPACE LEADER");
 /// A restored keyspace is declared by a word of this level.

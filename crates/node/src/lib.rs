@@ -130,7 +130,7 @@ mod window;
 mod witness;
 
 pub use api::{
-    Address, ClientsConfig, Config, ConnId, Detector, Event, Member, Neighbours, Output,
+    Address, CROWD, ClientsConfig, Config, ConnId, Detector, Event, Member, Neighbours, Output,
     PeerStatus, ReplicaStatus, Request, Status, TablesConfig, Vitals,
 };
 pub use backup::{Export, Place};

@@ -31,7 +31,7 @@ use alloc::collections::BTreeMap;
 use gossip::{Ear, Phi};
 use protocol::{Effects, Input};
 use raft::Request;
-use stdx::{Duration, Instant, NodeId, Now};
+use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// No group has this number.
 pub(crate) const ALIVE: GroupId = GroupId::MAX;
@@ -241,13 +241,22 @@ impl Node {
         if !(rests && is_rival && group.leader_node().is_some_and(is_heard)) {
             return false;
         }
-        self.drive(
-            now,
-            id,
-            Input::Request(Request::AskCommit { context: crate::readiness::CONTEXT }),
-            out,
-        );
+        self.ask_commit(now, id, out);
         true
+    }
+
+    /// A client has waited in vain for the leader of a group that may be quiet here. The replica is to stand unless it
+    /// hears that leader; and a crowded one could answer the client and rest on.
+    pub(crate) fn doubt_leader(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let rests = |node: &Node| node.groups.get(&id).is_some_and(|it| it.raft.is_quiet());
+        if !rests(self) {
+            return;
+        }
+        self.drive(now, id, Input::Request(Request::Unanswered), out);
+        let is_mute = self.config.planted.is(Mutant::DoubtInSilence);
+        if !rests(self) && self.level >= crate::level::QUIET_READS && !is_mute {
+            self.ask_commit(now, id, out);
+        }
     }
 
     /// Groups that are led here may have rested without the peer.

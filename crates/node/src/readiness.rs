@@ -52,8 +52,13 @@ impl Node {
         } else if group.raft.is_leading() {
             self.set_goal(now, id, group.raft.last_index(), out);
         } else {
-            self.drive(now, id, Input::Request(raft::Request::AskCommit { context: CONTEXT }), out);
+            self.ask_commit(now, id, out);
         }
+    }
+
+    /// Asks a group's leader how far it has committed. One that was quiet answers by a heartbeat, too.
+    pub(crate) fn ask_commit(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        self.drive(now, id, Input::Request(raft::Request::AskCommit { context: CONTEXT }), out);
     }
 
     /// So much is committed.

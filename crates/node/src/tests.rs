@@ -136,6 +136,7 @@ fn config(node: u64) -> Config {
         max_value: 1 << 20,
         election: (Duration::from_millis(300), Duration::from_millis(600)),
         heartbeat: Duration::from_millis(50),
+        crowd: crate::CROWD,
         detector: crate::Detector::default(),
         replace_after: None,
         rebalance: false,
@@ -159,6 +160,11 @@ impl Trio {
     }
 
     fn with(segment_bytes: u64, config: impl Fn(u64) -> Config) -> Trio {
+        Trio::configured(segment_bytes, &config)
+    }
+
+    /// Apart, so that it is compiled once and not for each test.
+    fn configured(segment_bytes: u64, config: &dyn Fn(u64) -> Config) -> Trio {
         let nodes = (1..=3)
             .map(|n| {
                 let log = LogConfig { segment_bytes, ..LogConfig::default() };

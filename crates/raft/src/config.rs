@@ -25,8 +25,8 @@ pub struct Config {
     /// How long after the last commit entries may still be kept from followers that it did not wait for, so that they
     /// get many at once; by so much a commit is late if one of the others stalls. Zero: all go to all at once.
     pub spare_for: Duration,
-    /// The host has so many groups at work that their heartbeats would outweigh their entries: unless it is read,
-    /// this one goes quiet as soon as it may, and tells of commits no sooner. See [`Raft::set_crowded`].
+    /// The host has so many groups at work that their heartbeats would outweigh that work: this one goes quiet as soon
+    /// as it may, and tells of commits no sooner. See [`Raft::set_crowded`].
     pub crowded: bool,
     /// Bytes of entries in one AppendEntries (a single larger entry still goes, alone).
     pub max_append_bytes: usize,
@@ -44,6 +44,8 @@ pub struct Config {
     pub paces: bool,
     /// All replicas understand [`crate::Message::Confirm`]. See [`Raft::set_confirms`].
     pub confirms: bool,
+    /// And none that is quiet is woken by it. Else a group that is read stays awake, also on a crowded host.
+    pub confirms_in_rest: bool,
     /// Whether a leader may answer reads by a lease, and the bound on clocks that this rests on.
     pub lease: Option<Drift>,
     /// At most this many reads wait for a leader's confirmation; more are refused.
@@ -91,6 +93,7 @@ impl Config {
             spools: false,
             paces: false,
             confirms: true,
+            confirms_in_rest: true,
             lease: None,
             max_reads: 65_536,
             priority: 0,

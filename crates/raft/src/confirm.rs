@@ -11,16 +11,18 @@
 //! **Check-quorum** (section 6.2) deposes a leader so that another can do better. None can while every majority waits
 //! for a disk, and an election would wait for two syncs more. So that leader stays, and serves reads.
 
-use crate::state::Progress;
+use crate::state::{Leader, Progress};
 use crate::step::Handled;
 use crate::{Ignored, Message, Raft};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
-use protocol::{Effects, Instant, NodeId, NodeSet};
+use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
 use stdx::Duration;
 
 /// For so many heartbeats a follower believes that its leader is stalled, who says so with each.
 const STALL_HOLDS: u32 = 3;
+/// Where no heartbeats show who is quickest by now, everybody is asked in one of so many rounds.
+const ASKS_ALL: u64 = 8;
 
 impl Progress {
     /// It has answered `round`, in either way.
@@ -32,9 +34,10 @@ impl Progress {
 }
 
 impl Raft {
-    /// Whether all replicas understand [`Message::Confirm`] from now on.
-    pub fn set_confirms(&mut self, confirms: bool) {
-        self.config.confirms = confirms;
+    /// Whether all replicas understand [`Message::Confirm`] from now on, and whether they answer it `in_rest`.
+    pub fn set_confirms(&mut self, confirms: bool, in_rest: bool) {
+        assert!(confirms || !in_rest, "they rest through what they do not understand");
+        (self.config.confirms, self.config.confirms_in_rest) = (confirms, in_rest);
     }
 
     /// Whom to ask for a read: as many followers as make a majority with this leader, those that were first to answer
@@ -43,7 +46,10 @@ impl Raft {
     pub(crate) fn enough(&self) -> NodeSet {
         let (me, in_force) = (self.config.id, self.configuration());
         let few = self.config.lease.is_none() && !in_force.is_joint() && in_force.votes(me);
-        let Some(leader) = self.leads().filter(|_| few) else { return self.peers() };
+        let probes = |it: &Leader| self.reads_in_rest() && it.reads.round.is_multiple_of(ASKS_ALL);
+        let Some(leader) = self.leads().filter(|it| few && !probes(it)) else {
+            return self.peers();
+        };
         let voters = leader.followers.iter().filter(|(id, _)| in_force.votes(**id));
         let rank = |it: &Progress| (!it.absent, it.confirmed.0, Reverse(it.confirmed.1), it.heard);
         let mut best: Vec<_> = voters.map(|(id, it)| (rank(it), *id)).collect();
@@ -69,7 +75,12 @@ impl Raft {
         (round, stalled): (u64, bool),
         out: &mut Effects<Raft>,
     ) -> Handled {
+        let rests = self.is_quiet();
         self.follow(now, from)?;
+        self.rest.quiet = rests;
+        if !self.config.planted.is(Mutant::ConfirmSilencesQuestion) {
+            self.ask_again(now, from, out); // A quiet leader says nothing else.
+        }
         self.stalled_until = if stalled { now + self.config.heartbeat * STALL_HOLDS } else { now };
         assert!(self.leader_is_alive(now), "it confirms a leader, and would vote for another");
         let answer = Message::Confirmed { term: self.term, round };

@@ -110,6 +110,7 @@ pub enum Request {
         peer: NodeId,
     },
     /// What the host has asked of the leader for a client was not answered: a quiet follower has a deadline again.
+    /// A crowded leader may answer a read and rest on: [`Request::AskCommit`] has it speak.
     Unanswered,
     /// Make these the members: any number of changes in one step (section 4.3). Answered by [`Output::Appended`] of
     /// the entry that begins it, or [`Output::ChangeRefused`], in the same step. It is done when a configuration that

@@ -31,7 +31,7 @@
 
 use crate::{Config, Raft};
 use alloc::collections::VecDeque;
-use protocol::{Instant, Mutant};
+use protocol::{Effects, Instant, Mutant};
 use stdx::Duration;
 
 /// What is left out of a lease for the grain of two clocks.
@@ -126,6 +126,16 @@ impl Raft {
     /// Whether this replica leads and nobody else can yet.
     pub(crate) fn lease_holds(&self, now: Instant) -> bool {
         self.leads().is_some_and(|leader| leader.lease.holds(now, &self.config))
+    }
+
+    /// After a read by the lease. Where no heartbeats keep it up, its reads do: once half of it is over, so that they
+    /// need not wait. Nobody waits for that round, so it may be lost.
+    pub(crate) fn renew_lease(&mut self, now: Instant, out: &mut Effects<Raft>) {
+        let (Some(leader), Some(drift)) = (self.leads(), self.config.lease) else { return };
+        let is_old = now.since(leader.lease.latest) >= drift.lease(self.config.election.0) / 2;
+        if is_old && self.reads_in_rest() {
+            self.ask_enough(now, out);
+        }
     }
 
     /// Reads by a lease from now on, or not. Followers promise the same either way.

@@ -15,13 +15,14 @@
 //!
 //! **On a crowded host** ([`crate::Config::crowded`]) a proposal is no reason to stay awake, nor to ask anybody: the
 //! entry wakes the followers, and `Quiet` at the next heartbeat's time tells them of its commit. A group that is
-//! written now and then pays one round for it, not a dozen. Reads keep a group awake as ever: its lease lives on
-//! heartbeats, and a follower's read on hearing of commits.
+//! written now and then pays one round for it, not a dozen. Nor is a read a reason: its round (`confirm`) passes
+//! between quiet replicas, and only if that is not answered within a heartbeat's time does the leader wake. A follower
+//! that asks gets one heartbeat, and `Quiet` again. So a group there repeats heartbeats only while an answer is due.
 //!
-//! **Waking.** A leader wakes by a proposal, by a read, or by whoever stands and may be right, or refuses it; its first
-//! round, or the entry itself, wakes the followers: every word of a leader but `Quiet` arms them. A follower wakes by a
-//! read that asks the leader, and when its host says that the leader's node is silent or was started again
-//! (`PeerDown`).
+//! **Waking.** Elsewhere a leader wakes by a proposal or a read; anywhere, by whoever stands and may be right, or
+//! refuses it. Its first round, or the entry itself, wakes the followers: every word of a leader but `Quiet` and
+//! `Confirm` arms them. A follower wakes by a read that asks the leader, and when its host says that the leader's node
+//! is silent or was started again (`PeerDown`).
 //!
 //! **Liveness.** A quiet follower needs someone to notice that its leader is no more. The leader's replica leads on in
 //! its life, quiet or awake, or it has stepped down by a message of somebody who is awake, and is awake itself; or its
@@ -33,9 +34,10 @@
 //!
 //! **Safety.** Being quiet changes deadlines only. A quiet follower's `heard` is as old as it is: it refuses votes for
 //! what it promised and no longer; so a lease runs out by itself, and who wakes a follower leaves the promise whole.
+//! A `Confirm` renews it, in rest as otherwise.
 
 use crate::sick::Disk;
-use crate::state::{Flow, Leader, Progress, Role};
+use crate::state::{Flow, Leader, Progress, Reader, Role};
 use crate::step::Handled;
 use crate::{Ignored, LogId, Message, Raft, Request};
 use protocol::{Effects, Input, Instant, Mutant, NodeId, NodeSet};
@@ -44,7 +46,7 @@ use stdx::Duration;
 /// How near a replica is to having no deadline.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rest {
-    /// It has none.
+    /// It has none, unless a read waits for its round.
     pub(crate) quiet: bool,
     /// When a leader last had something to do.
     active: Instant,
@@ -53,9 +55,9 @@ pub(crate) struct Rest {
 }
 
 impl Rest {
-    /// Whoever was asked to be quiet is told something after all.
+    /// Whoever was asked to be quiet may be awake after all.
     pub(crate) fn disturb(&mut self) {
-        assert!(!self.quiet, "an entry of a leader that is quiet");
+        assert!(!self.quiet, "a quiet leader has woken followers");
         self.asked = None;
     }
 
@@ -63,6 +65,17 @@ impl Rest {
     pub(crate) fn facts(&self) -> (bool, Option<(u64, usize)>) {
         (self.quiet, self.asked.as_ref().map(|(index, _, acked)| (*index, acked.len())))
     }
+}
+
+/// What an input does to a quiet leader.
+enum Alarm {
+    None,
+    /// It has a deadline again, at which it may go quiet.
+    Stir,
+    /// The same, and all hear of it now.
+    Sound,
+    /// It sends heartbeats, now and for an election timeout.
+    Wake,
 }
 
 impl Leader {
@@ -95,7 +108,27 @@ impl Raft {
         self.rest.asked = None;
     }
 
-    /// Whether it has had nothing of that kind for the longest election timeout.
+    /// Whether reads leave the group as quiet as it is.
+    pub(crate) fn reads_in_rest(&self) -> bool {
+        self.config.crowded && self.config.confirms_in_rest
+    }
+
+    /// A leader is asked for a read.
+    pub(crate) fn note_read(&mut self, now: Instant, reader: Reader) {
+        match reader {
+            _ if !self.reads_in_rest() => self.active(now),
+            Reader::Follower(..) => self.rest.disturb(), // Who asks has woken.
+            Reader::Host(_) => {}
+        }
+    }
+
+    /// Whether it heeds its deadline.
+    pub(crate) fn is_armed(&self) -> bool {
+        let heeds_reads = !self.config.planted.is(Mutant::RestThroughLostRound);
+        !self.rest.quiet || heeds_reads && self.leads().is_some_and(|it| !it.reads.asked.is_empty())
+    }
+
+    /// Whether it has not been active for the longest election timeout.
     pub(crate) fn is_idle(&self, now: Instant) -> bool {
         now.since(self.rest.active) >= self.config.election.1
     }
@@ -110,7 +143,8 @@ impl Raft {
             assert!(self.rest.asked.is_none(), "quiet while it asks others to be");
             assert_eq!(self.commit, last.index, "quiet with entries to commit");
             assert_eq!(leader.own, last.index, "quiet while its disk works");
-            assert!(leader.reads.asked.is_empty(), "quiet with reads under way");
+            let is_asked = leader.reads.waiting.is_empty() || !leader.reads.asked.is_empty();
+            assert!(is_asked, "quiet with reads that wait for no round");
             assert!(leader.handover.is_none(), "quiet while it hands over");
             let level = leader.present().all(|(_, follower)| follower.matched == last.index);
             assert!(level, "quiet with a follower that lags");
@@ -124,37 +158,45 @@ impl Raft {
         if !self.rest.quiet || !self.is_leading() {
             return;
         }
-        let wakes = match input {
-            Input::Message { from, message } => {
-                matches!(
-                    message,
-                    Message::Vote { .. } | Message::AppendReject { .. } | Message::ReadIndex { .. }
-                ) || self.is_missed_by(*from, message)
-                    || self.is_absent(*from)
+        match self.alarm(input) {
+            Alarm::None => {}
+            Alarm::Stir => self.stir(now),
+            Alarm::Sound => {
+                self.stir(now);
+                self.heartbeat(now, out);
             }
-            Input::Request(Request::PeerDown { peer }) => {
+            Alarm::Wake => self.wake_leader(now, out),
+        }
+    }
+
+    fn alarm(&self, input: &Input<Raft>) -> Alarm {
+        use Request::{AskCommit, Change, PeerDown, PeerUp, Propose, Read, ReadHere};
+        let wakes = match input {
+            Input::Message { from, .. } if self.is_absent(*from) => true,
+            // Who asks has woken, and would grant a pre-vote until it hears its leader (section 4.2.3).
+            Input::Message { message: Message::ReadIndex { .. }, .. } => {
+                return if self.reads_in_rest() { Alarm::Sound } else { Alarm::Wake };
+            }
+            Input::Message { from, message } => {
+                matches!(message, Message::Vote { .. } | Message::AppendReject { .. })
+                    || self.is_missed_by(*from, message)
+            }
+            Input::Request(PeerDown { peer }) => {
                 !self.reached(&self.attending().iter().filter(|id| id != peer).collect())
             }
-            Input::Request(Request::PeerUp { .. }) => {
-                !self.config.planted.is(Mutant::PeerUpUnheard)
+            Input::Request(PeerUp { .. }) => !self.config.planted.is(Mutant::PeerUpUnheard),
+            Input::Request(Propose { .. }) => {
+                return if self.config.crowded { Alarm::Stir } else { Alarm::Wake };
             }
-            Input::Request(request) => matches!(
-                request,
-                Request::Propose { .. }
-                    | Request::Read { .. }
-                    | Request::ReadHere { .. }
-                    | Request::AskCommit { .. }
-                    | Request::Change { .. }
-                    | Request::Transfer { .. }
-                    | Request::StepDown
-            ),
+            Input::Request(Read { .. } | ReadHere { .. } | AskCommit { .. }) => {
+                !self.reads_in_rest()
+            }
+            Input::Request(request) => {
+                matches!(request, Change { .. } | Request::Transfer { .. } | Request::StepDown)
+            }
             Input::Deadline => false,
         };
-        if self.config.crowded && matches!(input, Input::Request(Request::Propose { .. })) {
-            self.stir(now);
-        } else if wakes {
-            self.wake_leader(now, out);
-        }
+        if wakes { Alarm::Wake } else { Alarm::None }
     }
 
     /// Whether somebody would stand. One that was removed and does not know asks for ever: it is no member, and its log
@@ -176,7 +218,7 @@ impl Raft {
     }
 
     /// Leads aloud again.
-    fn wake_leader(&mut self, now: Instant, out: &mut Effects<Raft>) {
+    pub(crate) fn wake_leader(&mut self, now: Instant, out: &mut Effects<Raft>) {
         self.stir(now);
         self.active(now);
         self.heartbeat(now, out);
@@ -328,7 +370,7 @@ impl Raft {
         Ok(())
     }
 
-    /// A leader that hears the question again wakes, and is heard long before this deadline.
+    /// The host asks the leader again, in a way that wakes it: if it hears that, it is heard long before this deadline.
     pub(crate) fn on_unanswered(&mut self, now: Instant) -> Handled {
         if !self.rest.quiet || self.is_leading() || self.config.planted.is(Mutant::TrustDeafLeader)
         {

@@ -40,11 +40,12 @@ impl Raft {
         let unproven = self.config.planted.is(Mutant::ReadWithoutQuorum);
         let stale = self.config.planted.is(Mutant::ReadRidesOnEarlierRound);
         if self.is_leading() {
-            self.active(now);
+            self.note_read(now, reader);
         }
         let Ok(leader) = self.leader_mut() else { return false };
         if leased || unproven {
             self.answer_reader(now, reader, commit, out);
+            self.renew_lease(now, out);
             return true;
         }
         let asked: usize = leader.reads.asked.iter().map(|(_, _, reads)| reads.len()).sum();
@@ -70,6 +71,9 @@ impl Raft {
                     self.feed_all(now, out);
                 }
                 self.tell_commit(to, out);
+                if self.progress_mut(to).is_some_and(|it| it.told < index) {
+                    self.active(now); // So that it hears of the rest soon.
+                }
                 out.send_early(to, Message::ReadIndexReply { term: self.term, ticket, index });
             }
         }
@@ -94,6 +98,14 @@ impl Raft {
         if !current || !leader.reads.asked.is_empty() || leader.reads.waiting.is_empty() {
             return;
         }
+        if self.is_quiet() {
+            self.deadline = now + self.config.heartbeat;
+        }
+        self.ask_enough(now, out);
+    }
+
+    /// A round that tells nobody anything.
+    pub(crate) fn ask_enough(&mut self, now: Instant, out: &mut Effects<Raft>) {
         self.begin_round(now);
         for peer in self.enough() {
             if self.config.confirms {

@@ -40,7 +40,7 @@ impl Protocol for Raft {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.rest.quiet).then_some(self.deadline).into_iter().chain(self.spared_until()).min()
+        self.is_armed().then_some(self.deadline).into_iter().chain(self.spared_until()).min()
     }
 
     fn check(&self) {
@@ -217,13 +217,14 @@ impl Raft {
         if owes {
             self.feed_all(now, out);
         }
-        if now < self.deadline || self.rest.quiet {
+        if now < self.deadline || !self.is_armed() {
             return if owes { Ok(()) } else { Err(Ignored::EarlyDeadline) };
         }
         match self.role {
             Role::Follower { .. } | Role::PreCandidate { .. } | Role::Candidate { .. } => {
                 self.on_election_timeout(now, out);
             }
+            Role::Leader(_) if self.rest.quiet => self.wake_leader(now, out),
             Role::Leader(_) => self.on_heartbeat_due(now, out),
         }
         Ok(())

@@ -27,6 +27,8 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::WitnessTakesSnapshot, include_str!("../testdata/witness_snapshot.txt")),
         (Mutant::LearnerWaitsInSilence, include_str!("../testdata/quiet_learner.txt")),
         (Mutant::PeerUpUnheard, include_str!("../testdata/absent.txt")),
+        (Mutant::RestThroughLostRound, include_str!("../testdata/crowded_reads.txt")),
+        (Mutant::ConfirmSilencesQuestion, include_str!("../testdata/crowded_reads.txt")),
     ] {
         let told = sim::script::run(&language::Words(Planted::one(mutant)), text, 1);
         assert_ne!(told, text, "{mutant:?} goes unnoticed");

@@ -40,6 +40,7 @@ fn options(cluster: &str, node: u64, dir: &Path, members: Vec<::node::Member>) -
         max_value: 1 << 20,
         election: (Duration::ZERO, Duration::ZERO),
         heartbeat: Duration::ZERO,
+        crowd: ::node::CROWD,
         detector: ::node::Detector::default(),
         replace_after: None,
         rebalance: false,

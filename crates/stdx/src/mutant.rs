@@ -43,6 +43,12 @@ pub enum Mutant {
     PeerUpUnheard,
     /// raft: a quiet follower sleeps on although its leader answers nothing.
     TrustDeafLeader,
+    /// raft: a quiet leader waits for ever for the round of a read.
+    RestThroughLostRound,
+    /// raft: a follower whose leader sends nothing but `Confirm` never repeats a question that was lost.
+    ConfirmSilencesQuestion,
+    /// node: a follower whose client waited long for a read stands, though its quiet leader has answered since.
+    DoubtInSilence,
     /// raft: a leader that its configuration has removed counts itself.
     CountItselfRemoved,
     /// raft: in a joint configuration a majority of the new half is enough.

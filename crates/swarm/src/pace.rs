@@ -69,6 +69,7 @@ fn node_config(world: &WorldConfig) -> Config {
         max_value: 1 << 20,
         election: (ms(300), ms(600)),
         heartbeat: ms(50),
+        crowd: node::CROWD,
         detector: node::Detector::default(),
         replace_after: None,
         rebalance: true,

@@ -465,6 +465,12 @@ fn node_config(profile: Profile, nodes: u64, planted: Planted, prng: &mut Prng) 
         max_value: 1 << 20,
         election: (ms(election), ms(election + election / apart)),
         heartbeat: ms(election / 6),
+        // A quarter of the clusters is crowded: always, or as its timers come and go.
+        crowd: match election % 8 {
+            1 => 0,
+            5 => 8,
+            _ => node::CROWD,
+        },
         detector: crate::joins::detector(election),
         replace_after: None,
         rebalance: true,

@@ -1,5 +1,5 @@
 //! `cargo xtask measure groups`: what many groups cost. Memory and network are counted (`bench/budget`); the rest is
-//! measured on three processes of the release binary. About three minutes; prints Markdown.
+//! measured on three processes of the release binary. About seven minutes; prints Markdown.
 
 use super::cluster::{Client, Cluster};
 use super::{Folder, Outcome, binary, head, tell};
@@ -27,7 +27,9 @@ pub(super) fn run(root: &Path) -> Outcome {
     println!("\n{}", head(&root, &binary, &folder.0, "measure groups"));
     let cluster = Cluster::start(&binary, &folder.0.join("cluster"))?;
     declare(&cluster)?;
-    throughput(&binary, &cluster)
+    throughput(&binary, &cluster, "set")?;
+    throughput(&binary, &cluster, "get")?;
+    seldom_read(&binary, &cluster)
 }
 
 /// Declares all keyspaces, then lets them rest.
@@ -54,15 +56,16 @@ fn declare(cluster: &Cluster) -> Outcome {
     Ok(())
 }
 
-fn throughput(binary: &Path, cluster: &Cluster) -> Outcome {
+fn throughput(binary: &Path, cluster: &Cluster, kind: &str) -> Outcome {
     let mut rates = GROUPS.map(|_| Vec::new());
     for _ in 0..ROUNDS {
         for (groups, rates) in GROUPS.iter().zip(&mut rates) {
-            rates.push(load(binary, cluster, *groups)?);
+            rates.push(load(binary, cluster, (kind, *groups), &[])?);
         }
     }
+    let kind = kind.to_uppercase();
     println!(
-        "| groups | durable SETs a second, median of {ROUNDS} | of one group |\n| --- | --- | --- |"
+        "| groups | {kind}s a second, median of {ROUNDS} | of one group |\n| --- | --- | --- |"
     );
     let median = |mut all: Vec<f64>| {
         all.sort_by(f64::total_cmp);
@@ -72,19 +75,39 @@ fn throughput(binary: &Path, cluster: &Cluster) -> Outcome {
     for (groups, rate) in GROUPS.iter().zip(medians) {
         println!("| {groups} | {rate:.0} | {:.2} |", rate / medians[0]);
     }
+    println!();
     Ok(())
 }
 
-/// SETs of 256 bytes a second over so many groups, through all three nodes.
-fn load(binary: &Path, cluster: &Cluster, groups: usize) -> Result<f64, String> {
+/// Each group is read once a second: what that costs beyond the reads shows beside the same rate on one group.
+fn seldom_read(binary: &Path, cluster: &Cluster) -> Outcome {
+    let all = GROUPS[GROUPS.len() - 1];
+    println!("| {all} GETs a second over | cores that three nodes use |\n| --- | --- |");
+    for groups in [1, all] {
+        let (before, since) = (processor(cluster)?, Instant::now());
+        load(binary, cluster, ("get", groups), &["--rate", &all.to_string()])?;
+        let cores = (processor(cluster)? - before) / since.elapsed().as_secs_f64();
+        println!("| {groups} groups | {cores:.2} |");
+    }
+    Ok(())
+}
+
+/// Commands of one kind a second over so many groups, through all three nodes. Values have 256 bytes.
+fn load(
+    binary: &Path,
+    cluster: &Cluster,
+    (kind, groups): (&str, usize),
+    more: &[&str],
+) -> Result<f64, String> {
     let mut bench = Command::new(binary);
-    bench.args(["bench", "--mix", "set=100", "--prefix", "g", "--clients", CLIENTS]);
+    bench.args(["bench", "--mix", &format!("{kind}=100"), "--prefix", "g", "--clients", CLIENTS]);
     bench.args(["--seconds", SECONDS, "--warm-up", "2", "--keyspaces", &groups.to_string()]);
+    bench.args(more);
     for client in &cluster.clients {
         bench.args(["--addr", &client.to_string()]);
     }
     let report = tell(&mut bench)?;
-    let row = report.lines().find(|line| line.trim_start().starts_with("set "));
+    let row = report.lines().find(|line| line.split_whitespace().next() == Some(kind));
     let rate = row.and_then(|row| row.split_whitespace().nth(2)?.parse().ok());
     rate.ok_or_else(|| format!("no throughput in the report of `atoll bench`:\n{report}"))
 }

@@ -1,15 +1,18 @@
 //! A replay file: a plan in JSON lines, to be read, edited and run again (docs/simulator.md has an example). Blank
 //! lines and lines that begin with `#` are passed over.
 
-use super::words::{FaultWords, Name, NtpWords, Span, SpreadWords, command, spoken};
+mod lines;
+
+use super::words::{Name, Span, command, spoken};
 use crate::{Failure, nodes};
+use lines::{Clocks, Disks, FaultLine, Network, Nodes, NtpLine, RequestLine, RunLine};
 use node::Detector;
 use node::contract::{Contract, Reads, TableKind};
 use serde::{Deserialize, Serialize};
-use sim::{ClockConfig, DiskConfig, Fault, NetConfig, Ntp, Spread, WorldConfig};
+use sim::{ClockConfig, DiskConfig, Fault, NetConfig, WorldConfig};
 use std::path::Path;
 use stdx::{NodeId, Planted, WallClock};
-use swarm::{Plan, Profile, Report, Request, Setup, Workload};
+use swarm::{Plan, Report, Request, Setup};
 
 /// The form of the file.
 const VERSION: u64 = 1;
@@ -50,159 +53,6 @@ pub(crate) struct Head {
     pub(crate) digest: String,
     /// The same.
     pub(crate) verdict: String,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RunLine {
-    profile: Name<Profile>,
-    workload: Name<Workload>,
-    length: Span,
-    witness: bool,
-    /// Whether every second client lets replicas of its node answer its reads.
-    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
-    read_here: bool,
-    /// Links that are cut when all else is healed, from one node to another.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    stay_cut: Vec<(u64, u64)>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Network {
-    #[serde(with = "SpreadWords")]
-    delay: Spread,
-    loss_ppm: u64,
-    duplicate_ppm: u64,
-    reorder_ppm: u64,
-    late_ppm: u64,
-    /// Messages that one link holds back at most.
-    held: usize,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Disks {
-    #[serde(with = "SpreadWords")]
-    sync: Spread,
-    fail_ppm: u64,
-    #[serde(with = "SpreadWords")]
-    restart: Spread,
-    segment_bytes: u64,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Clocks {
-    drift_ppm: u64,
-    skew: Span,
-    wall_error: Span,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    ntp: Option<NtpLine>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct NtpLine(#[serde(with = "NtpWords")] Ntp);
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Nodes {
-    count: u64,
-    /// How many of them found the cluster, if others are to join it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    founders: Option<u64>,
-    #[serde(with = "SpreadWords")]
-    turn: Spread,
-    #[serde(with = "SpreadWords")]
-    detect: Spread,
-    inbox: usize,
-    request_timeout: Span,
-    election: (Span, Span),
-    heartbeat: Span,
-    /// Whether nodes listen to each other, by a fixed timeout or by phi; else SWIM says who answers.
-    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
-    fixed_timeout: bool,
-    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
-    phi: bool,
-    /// `pipeline-order = "key"`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    by_key: bool,
-    /// After how long a silent node is given up, if ever.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    replace_after: Option<Span>,
-    max_value: usize,
-    snapshot_bytes: u64,
-    chunk_bytes: usize,
-    #[serde(default)]
-    transfer_rate: u64,
-    /// Ranges split beyond so many bytes or commands a second, and merge below so many bytes; 0: never.
-    #[serde(default, skip_serializing_if = "never")]
-    sizes: (u64, u64, u64),
-    misses: (u64, u64),
-    /// Where the keys are, if not in memory: on disk, with so many bytes of memory for them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    on_disk: Option<u64>,
-    /// The ceiling, in bytes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    memory: Option<u64>,
-    /// Whether reads of `default` are by lease, with the bound that the clocks keep to.
-    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
-    leases: bool,
-    /// How many partitions `default` has, if more than one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    partitions: Option<u64>,
-}
-
-impl Nodes {
-    fn detector(&self) -> Detector {
-        match (self.fixed_timeout, self.phi) {
-            (true, _) => Detector::Heartbeat,
-            (false, true) => Detector::Phi,
-            (false, false) => Detector::Swim,
-        }
-    }
-
-    /// The field that no cluster can have so, and what is expected of it.
-    fn impossible(&self) -> Option<(&'static str, &'static str)> {
-        let wrong = [
-            (!(1..=64).contains(&self.count), "count", "1 to 64 nodes"),
-            (
-                self.founders.is_some_and(|founders| !(1..=self.count).contains(&founders)),
-                "founders",
-                "1 to as many as there are nodes",
-            ),
-            (self.inbox == 0, "inbox", "1 at least"),
-            (self.heartbeat.0.is_zero(), "heartbeat", "a time that is not zero"),
-            (self.election.0.0.is_zero(), "election", "times that are not zero"),
-            (self.election.0.0 > self.election.1.0, "election", "the shorter time first"),
-            (self.chunk_bytes == 0, "chunk_bytes", "1 at least"),
-            (self.misses.1 == 0, "misses", "a share such as [1,4]"),
-        ];
-        wrong.into_iter().find(|(wrong, ..)| *wrong).map(|(_, field, expected)| (field, expected))
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct FaultLine {
-    at: Span,
-    #[serde(with = "FaultWords")]
-    what: Fault,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RequestLine {
-    at: Span,
-    client: u64,
-    #[serde(default, skip_serializing_if = "is_zero")]
-    db: u64,
-    ask: Vec<String>,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
-fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 /// The file of a plan and of what came of it.
@@ -280,6 +130,7 @@ fn setup(setup: &Setup) -> [Line; 5] {
             request_timeout: Span(node.request_timeout),
             election: (Span(node.election.0), Span(node.election.1)),
             heartbeat: Span(node.heartbeat),
+            crowd: Some(node.crowd).filter(|it| *it != node::CROWD),
             fixed_timeout: node.detector == Detector::Heartbeat,
             phi: node.detector == Detector::Phi,
             by_key: node.clients.is_ordered_by_key,
@@ -461,6 +312,7 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         max_value: nodes.max_value,
         election: (nodes.election.0.0, nodes.election.1.0),
         heartbeat: nodes.heartbeat.0,
+        crowd: nodes.crowd.unwrap_or(node::CROWD),
         detector: nodes.detector(),
         replace_after: nodes.replace_after.map(|span| span.0),
         rebalance: true,
@@ -490,10 +342,6 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
 
 fn sizes((split_bytes, split_rate, merge_bytes): (u64, u64, u64)) -> node::Sizes {
     node::Sizes { split_bytes, split_rate, merge_bytes }
-}
-
-fn never(sizes: &(u64, u64, u64)) -> bool {
-    *sizes == (0, 0, 0)
 }
 
 #[cfg(test)]

@@ -311,8 +311,8 @@ impl Node {
                 let (id, wakes) = (op.group, !matches!(op.operation, Operation::Wait { .. }));
                 if !self.follows(id) {
                     self.hints.remove(&id); // Silence: try another member.
-                } else if wakes && self.groups.get(&id).is_some_and(|it| it.raft.is_quiet()) {
-                    self.drive(now, id, protocol::Input::Request(raft::Request::Unanswered), out);
+                } else if wakes {
+                    self.doubt_leader(now, id, out);
                 }
             }
             self.submit_late(now, number, out);

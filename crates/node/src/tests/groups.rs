@@ -1,8 +1,12 @@
 //! Many groups: what they cost when they are declared and when they are idle, and what is kept to count them.
 
 use super::leaders::Cluster;
+use super::liveness::id;
 use super::*;
+use crate::Event;
 use crate::catalog::MAX_PARTITIONS;
+use crate::level::QUIET_READS;
+use stdx::Mutant;
 
 fn plain(n: u64) -> Config {
     Config { misses: (0, 1), snapshot_bytes: 1 << 20, ..config(n) }
@@ -69,26 +73,32 @@ fn there_is_a_limit_and_it_is_told() {
     assert!(bytes < 2 * catalog.bytes() && catalog.bytes() < 3 * bytes, "{bytes} bytes");
 }
 
-/// How many messages a write costs where each of so many groups gets one in 800 ms.
-fn messages_a_write(groups: u64) -> (usize, Cluster) {
-    let mut cluster = Cluster::new(3, plain);
-    (0..groups).for_each(|i| cluster.run(0, &format!("KEYSPACE CREATE k{i}")));
+/// So many keyspaces `k0`, `k1` and so on, at rest.
+fn declared(groups: u64, clauses: &str, config: impl Fn(u64) -> Config + 'static) -> Cluster {
+    let mut cluster = Cluster::new(3, config);
+    (0..groups).for_each(|i| cluster.run(0, format!("KEYSPACE CREATE k{i} {clauses}").trim_end()));
     cluster.pass(10_000);
+    cluster
+}
+
+/// How many messages a command costs where each of so many groups gets one in 800 ms.
+fn messages_each(cluster: &mut Cluster, groups: u64, command: &str) -> usize {
     for _ in 0..5 {
         cluster.messages = 0;
         for i in 0..groups {
-            cluster.ask(0, &format!("INCR k{i}:a"));
+            cluster.ask(0, &format!("{command} k{i}:a"));
             cluster.pass(800 / groups);
         }
     }
-    (cluster.messages / usize::try_from(groups).unwrap(), cluster)
+    cluster.messages / usize::try_from(groups).unwrap()
 }
 
 #[test]
 fn on_crowded_nodes_a_write_costs_two_rounds_and_a_lost_leader_is_still_missed() {
-    let (few, _) = messages_a_write(4);
+    let few = messages_each(&mut declared(4, "", plain), 4, "INCR");
     assert!(few > 30, "{few} messages a write: heartbeats go on where there is room for them");
-    let (many, mut cluster) = messages_a_write(200);
+    let mut cluster = declared(200, "", plain);
+    let many = messages_each(&mut cluster, 200, "INCR");
     assert!(many <= 8, "{many} messages a write");
     cluster.crash(2);
     cluster.pass(2_000);
@@ -96,6 +106,117 @@ fn on_crowded_nodes_a_write_costs_two_rounds_and_a_lost_leader_is_still_missed()
     cluster.heard[1].clear();
     (0..200).for_each(|i| cluster.run(1, &format!("GET k{i}:a")));
     assert_eq!(cluster.heard[1], "$1\r\n5\r\n".repeat(200));
+}
+
+fn always_crowded(n: u64) -> Config {
+    Config { crowd: 0, ..plain(n) }
+}
+
+/// A follower of an older level would be woken, and stand when nothing follows.
+#[test]
+fn on_crowded_nodes_a_read_costs_one_round_once_all_can_rest_through_it() {
+    let lease = "READS lease DRIFT=500ppm";
+    for (clauses, level, expected) in
+        [("", QUIET_READS, 2..=3), (lease, QUIET_READS, 4..=4), ("", QUIET_READS - 1, 30..=60)]
+    {
+        let mut cluster = declared(20, clauses, move |n| Config { level, ..always_crowded(n) });
+        let each = messages_each(&mut cluster, 20, "GET");
+        assert!(expected.contains(&each), "{each} messages a read: {clauses} at level {level}");
+    }
+}
+
+/// A cluster whose `k0` is quiet, and its leader.
+fn read_in_rest(clauses: &str) -> (Cluster, usize) {
+    read_in_rest_with(clauses, Planted::NONE)
+}
+
+fn read_in_rest_with(clauses: &str, planted: Planted) -> (Cluster, usize) {
+    let mut cluster = declared(1, clauses, move |n| Config { planted, ..always_crowded(n) });
+    let (group, leader) = cluster.leaders().pop_last().expect("groups are led");
+    cluster.run(leader, "SET k0:a old");
+    cluster.pass(1_000);
+    cluster.run(leader, "GET k0:a");
+    assert!((0..3).all(|n| cluster.core(n).groups[&group].raft.is_quiet()), "a read wakes it");
+    (cluster, leader)
+}
+
+/// How many milliseconds a read of `k0` takes.
+fn read_time(cluster: &mut Cluster, n: usize) -> u64 {
+    let began = cluster.now();
+    cluster.run(n, "GET k0:a");
+    cluster.now() - began
+}
+
+#[test]
+fn reads_keep_up_the_lease_of_a_quiet_group() {
+    let (mut cluster, leader) = read_in_rest("READS lease DRIFT=500ppm");
+    cluster.slow = Some(((id(leader), id((leader + 1) % 3)), 20));
+    cluster.cut = vec![(id((leader + 2) % 3), id(leader))];
+    for _ in 0..50 {
+        assert!(read_time(&mut cluster, leader) < 20, "it has waited for a round");
+        cluster.pass(20);
+    }
+}
+
+#[test]
+fn a_quiet_leader_finds_the_follower_that_is_quicker_by_now() {
+    let (mut cluster, leader) = read_in_rest("");
+    for slow in [1, 2, 1].map(|it| (leader + it) % 3) {
+        cluster.slow = Some(((id(leader), id(slow)), 20));
+        let late = (0..30).filter(|_| read_time(&mut cluster, leader) >= 20).count();
+        assert!(late <= 8, "{late} reads have waited for the slow one");
+        cluster.pass(100);
+    }
+}
+
+/// Whether a follower gives up its quiet leader after a read that had to be sent twice.
+fn stands_after_a_late_answer(planted: Planted) -> bool {
+    let (mut cluster, leader) = read_in_rest_with("", planted);
+    let follower = (leader + 1) % 3;
+    cluster.told.clear();
+    cluster.cut = vec![(id(follower), id(leader))];
+    cluster.ask(follower, "GET k0:a");
+    cluster.pass(5);
+    cluster.cut.clear();
+    cluster.pass(2_000);
+    assert_eq!(cluster.last, b"$3\r\nold\r\n");
+    let is_lost = |it: &Output| matches!(it, Output::Event(Event::Leader { leader: None, .. }));
+    cluster.told.iter().any(|(_, it)| is_lost(it))
+}
+
+#[test]
+fn a_late_answer_to_a_read_costs_no_follower_its_leader() {
+    assert!(!stands_after_a_late_answer(Planted::NONE));
+    assert!(stands_after_a_late_answer(Planted::one(Mutant::DoubtInSilence)));
+}
+
+#[test]
+fn a_read_whose_round_is_lost_waits_for_a_heartbeat_s_time() {
+    for (planted, is_soon) in
+        [(Planted::NONE, true), (Planted::one(Mutant::RestThroughLostRound), false)]
+    {
+        let (mut cluster, leader) = read_in_rest_with("", planted);
+        cluster.heard[leader].clear();
+        cluster.cut = [1, 2].map(|it| (id(leader), id((leader + it) % 3))).into();
+        cluster.ask(leader, "GET k0:a");
+        cluster.pass(5);
+        cluster.cut.clear();
+        cluster.pass(55);
+        assert_eq!(cluster.heard[leader] == "$3\r\nold\r\n", is_soon);
+    }
+}
+
+#[test]
+fn a_quiet_leader_that_was_replaced_answers_no_read() {
+    for clauses in ["", "READS lease DRIFT=500ppm"] {
+        let (mut cluster, leader) = read_in_rest(clauses);
+        let others = [1, 2].map(|it| (leader + it) % 3);
+        cluster.sides = vec![[id(leader)].into(), others.map(id).into()];
+        cluster.run(others[0], "SET k0:a new");
+        assert_eq!(cluster.last, b"+OK\r\n");
+        cluster.run(leader, "GET k0:a");
+        assert!(cluster.last.starts_with(b"-"), "{}", cluster.heard[leader]);
+    }
 }
 
 #[test]

@@ -102,6 +102,10 @@ impl Language for Words {
             ["spooling"] => config.spools = true,
             ["paced"] => (config.paces, config.max_append_bytes) = (true, 1),
             ["crowded"] => config.crowded = true,
+            ["crowded", "lease"] => {
+                (config.crowded, config.lease) = (true, Some(Drift { ppm: 100_000 }));
+                config.tell_within = stdx::Duration::from_millis(10);
+            }
             ["witnesses"] => {
                 config.voters = ids("1,2,3").expect("ids");
                 config.witnesses = Some(|id| matches!(id.0, 3 | 5));

@@ -184,7 +184,7 @@ impl Trial {
         leaders.max_by_key(|(_, core)| core.term()).map(|(id, _)| id)
     }
 
-    /// Until all members that run have committed up to `goal`, and are quiet.
+    /// Until all members that run have committed up to `goal`, have answered their reads, and are quiet.
     fn settle(&mut self, goal: u64) {
         for _ in 0..6000 {
             self.act();
@@ -203,7 +203,9 @@ impl Trial {
                 let core = self.world.core(id);
                 core.is_none_or(|core| core.is_quiet() && core.commit_index() >= goal)
             };
-            if settled && members.iter().all(done) {
+            // One that was removed is told nothing any more.
+            let is_read = self.reads.values().any(|(at, ..)| members.contains(*at));
+            if settled && !is_read && members.iter().all(done) {
                 return;
             }
         }
@@ -423,7 +425,9 @@ impl Trial {
             return;
         }
         self.judge();
-        self.reads.insert(context, (node, self.chain, self.sent));
+        if self.world.core(node).is_some() {
+            self.reads.insert(context, (node, self.chain, self.sent));
+        }
         let here = self.prng.chance(1, 2);
         let request = if here { Request::ReadHere { context } } else { Request::Read { context } };
         self.world.request(node, request);

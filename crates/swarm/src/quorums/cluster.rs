@@ -46,6 +46,7 @@ fn config(node: NodeId, of: &Nodes) -> Config {
         max_value: 1 << 20,
         election: (Duration::from_millis(300), Duration::from_millis(600)),
         heartbeat: Duration::from_millis(50),
+        crowd: node::CROWD,
         detector: node::Detector::default(),
         replace_after: None,
         rebalance: false,
