@@ -98,7 +98,7 @@ fn is_shrunk(
 #[test]
 fn a_read_from_a_follower_shrinks() {
     // A race, whose timing hangs on what else is asked: of ten seeds nine kept five requests at most, and one 178.
-    // Which comes first changes with the node's timing, so the middle one of three is judged, or the larger of two small.
+    // Which comes first changes with the node's timing, so the median of three is judged, or the larger of two small.
     crate::quiet();
     let mutant = Mutant::ReadAtFollower;
     let mut each = all_failing(mutant).map(|it| (shrunk(&it), it));
