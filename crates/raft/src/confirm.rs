@@ -4,6 +4,8 @@
 //! disk works, and what was lost (`flow`). A read or a lease needs less (section 6.4): that the follower had not gone
 //! on to a later term. For them there is [`Message::Confirm`], which is answered at once.
 //!
+//! It wakes no follower that is quiet, so a crowded host reads without heartbeats (`quiet`).
+//!
 //! **No crash contradicts that answer.** A term in memory is never earlier than the one on disk, so no later vote had
 //! left. And the answer does wait until the disk has the term: by that a replica keeps the promise behind a lease
 //! when it is started again.

@@ -27,7 +27,8 @@
 //! C(old,new), hence heard this leader, after that round was sent.
 //!
 //! Not extended by AppendAck: it names an index and not the message it answers, and an index acknowledged may have
-//! been learned of long before (a chunk's acknowledgement names the commit index). Heartbeats go out under load too.
+//! been learned of long before (a chunk's acknowledgement names the commit index). Heartbeats go out under load too;
+//! on a crowded host, where they do not, reads ask for the rounds (`Raft::renew_lease`).
 
 use crate::{Config, Raft};
 use alloc::collections::VecDeque;

@@ -1,4 +1,4 @@
-//! Groups that have nothing to do and say nothing: no heartbeats, no deadlines.
+//! Groups that have nothing to replicate: no heartbeats, and no deadlines unless a read waits.
 //!
 //! **Going quiet.** The host asks for it when a heartbeat is due ([`crate::Request::GoQuiet`]), and only if the hosts
 //! of all replicas understand it. A leader agrees after it has been idle for the longest election timeout, with all
@@ -92,7 +92,7 @@ impl Leader {
 }
 
 impl Raft {
-    /// Whether nothing is to be done and nobody is to be told.
+    /// Whether nothing is to be done and nobody is to be told. On a crowded host reads may be under way.
     pub fn is_quiet(&self) -> bool {
         self.rest.quiet
     }
