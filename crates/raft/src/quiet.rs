@@ -97,6 +97,11 @@ impl Raft {
         self.rest.quiet
     }
 
+    /// Whether a leader takes it on trust that it is followed: it is quiet, or has heard nobody since it was.
+    pub(crate) fn presumes(&self) -> bool {
+        self.is_quiet() || self.leads().is_some_and(|it| it.present().all(|(_, it)| it.is_presumed))
+    }
+
     /// Whether the host is crowded from now on.
     pub fn set_crowded(&mut self, crowded: bool) {
         self.config.crowded = crowded;
@@ -170,33 +175,40 @@ impl Raft {
     }
 
     fn alarm(&self, input: &Input<Raft>) -> Alarm {
-        use Request::{AskCommit, Change, PeerDown, PeerUp, Propose, Read, ReadHere};
-        let wakes = match input {
-            Input::Message { from, .. } if self.is_absent(*from) => true,
+        match input {
+            Input::Message { from, message } => self.alarm_by_message(*from, message),
+            Input::Request(request) => self.alarm_by_request(request),
+            Input::Deadline => Alarm::None,
+        }
+    }
+
+    fn alarm_by_message(&self, from: NodeId, message: &Message) -> Alarm {
+        match message {
+            _ if self.is_absent(from) || self.is_missed_by(from, message) => Alarm::Wake,
             // Who asks has woken, and would grant a pre-vote until it hears its leader (section 4.2.3).
-            Input::Message { message: Message::ReadIndex { .. }, .. } => {
-                return if self.reads_in_rest() { Alarm::Sound } else { Alarm::Wake };
+            Message::ReadIndex { .. } if self.reads_in_rest() => Alarm::Sound,
+            Message::ReadIndex { .. } | Message::Vote { .. } | Message::AppendReject { .. } => {
+                Alarm::Wake
             }
-            Input::Message { from, message } => {
-                matches!(message, Message::Vote { .. } | Message::AppendReject { .. })
-                    || self.is_missed_by(*from, message)
+            _ => Alarm::None,
+        }
+    }
+
+    fn alarm_by_request(&self, request: &Request) -> Alarm {
+        use Request::{AskCommit, Change, PeerDown, PeerUp, Propose, Read, ReadHere};
+        let without = |peer| self.attending().iter().filter(|id| *id != peer).collect();
+        match request {
+            Propose { .. } if self.config.crowded => Alarm::Stir,
+            Read { .. } | ReadHere { .. } | AskCommit { .. } if !self.reads_in_rest() => {
+                Alarm::Wake
             }
-            Input::Request(PeerDown { peer }) => {
-                !self.reached(&self.attending().iter().filter(|id| id != peer).collect())
+            PeerDown { peer } if !self.reached(&without(*peer)) => Alarm::Wake,
+            PeerUp { .. } if !self.config.planted.is(Mutant::PeerUpUnheard) => Alarm::Wake,
+            Propose { .. } | Change { .. } | Request::Transfer { .. } | Request::StepDown => {
+                Alarm::Wake
             }
-            Input::Request(PeerUp { .. }) => !self.config.planted.is(Mutant::PeerUpUnheard),
-            Input::Request(Propose { .. }) => {
-                return if self.config.crowded { Alarm::Stir } else { Alarm::Wake };
-            }
-            Input::Request(Read { .. } | ReadHere { .. } | AskCommit { .. }) => {
-                !self.reads_in_rest()
-            }
-            Input::Request(request) => {
-                matches!(request, Change { .. } | Request::Transfer { .. } | Request::StepDown)
-            }
-            Input::Deadline => false,
-        };
-        if wakes { Alarm::Wake } else { Alarm::None }
+            _ => Alarm::None,
+        }
     }
 
     /// Whether somebody would stand. One that was removed and does not know asks for ever: it is no member, and its log

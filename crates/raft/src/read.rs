@@ -37,7 +37,8 @@ impl Raft {
         }
         let (limit, commit) = (self.config.max_reads, self.commit);
         let leased = self.commit_is_current() && self.lease_holds(now);
-        let unproven = self.config.planted.is(Mutant::ReadWithoutQuorum);
+        let unproven = self.config.planted.is(Mutant::ReadWithoutQuorum)
+            || self.config.planted.is(Mutant::TrustRest) && self.presumes();
         let stale = self.config.planted.is(Mutant::ReadRidesOnEarlierRound);
         if self.is_leading() {
             self.note_read(now, reader);

@@ -13,6 +13,8 @@ pub enum Mutant {
     CommitEarlierTerm,
     /// raft: a leader answers a read without a quorum round.
     ReadWithoutQuorum,
+    /// raft: a leader that is quiet, or has just woken, answers reads without asking anybody.
+    TrustRest,
     /// raft: a read is served at the commit index before the leader's no-op of this term is committed.
     ReadBeforeNoop,
     /// raft: a conflicting or shorter append truncates whatever follows, committed or not.

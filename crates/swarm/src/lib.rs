@@ -10,6 +10,7 @@
 //! | `upkeep` | what else the server does: roll calls, stops in good order |
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
+//! | `sleep` | nodes that sleep through an election, and wake to reads |
 //! | `rot` | bits that flip in logs, and what must follow |
 //! | `salvage` | what is got out of such logs without their nodes |
 //! | `misreads` | logs are scrubbed, and what is read wrong is vacated |
@@ -85,6 +86,7 @@ mod schedule;
 mod setup;
 mod shadow;
 mod shrink;
+mod sleep;
 mod story;
 mod sums;
 mod upkeep;

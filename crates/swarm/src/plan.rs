@@ -8,6 +8,7 @@ use crate::joins::joins;
 use crate::moves::{alterations, choices, moves, rebuilds};
 use crate::schedule;
 use crate::setup::{Draw, Options, Profile, Setup};
+use crate::sleep;
 use crate::workload::Source;
 use sim::{Fault, Nemesis};
 use std::collections::BTreeSet;
@@ -62,6 +63,12 @@ impl Plan {
             faults.sort_by_key(|(at, _)| *at);
         }
         let mut requests = requests(&draw, &prng);
+        if options.sleepy {
+            let sleeps = sleep::sleeps(&draw, prng.fork(18));
+            faults.extend(sleeps.iter().flat_map(|it| it.faults(draw.setup.world.nodes)));
+            faults.sort_by_key(|(at, _)| *at);
+            sleep::surround(&mut requests, &draw, &sleeps, prng.fork(19));
+        }
         if options.hasty {
             crate::haste::hasten(&mut requests, &mut prng.fork(13));
         }

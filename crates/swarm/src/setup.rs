@@ -173,6 +173,8 @@ pub struct Options {
     pub narrow: bool,
     /// Whether disks stall together, likewise.
     pub stalls: bool,
+    /// Whether nodes sleep through elections, likewise.
+    pub sleepy: bool,
     /// Whether clients set short deadlines, likewise.
     pub hasty: bool,
     /// Whether there are zones and a ceiling of memory, likewise.
@@ -203,6 +205,7 @@ impl Default for Options {
             backups: false,
             narrow: false,
             stalls: false,
+            sleepy: false,
             hasty: false,
             cramped: false,
             pace: None,
@@ -234,6 +237,14 @@ impl Options {
     /// Or with disks that stall together.
     pub fn stalls(seed: u64) -> Options {
         Options { profile: None, stalls: true, ..Options::rot(seed) }
+    }
+
+    /// Or with nodes that sleep through elections; half of them hold leases. Other faults cut most sleeps short, so
+    /// three worlds in five have none but a rough network.
+    pub fn sleepy(seed: u64) -> Options {
+        let leases = (seed % 2 == 1).then_some(true);
+        let profile = (seed % 5 < 3).then_some(Profile::Rough);
+        Options { profile, sleepy: true, leases, ..Options::rot(seed) }
     }
 
     /// Or with clients that append, and give up soon.

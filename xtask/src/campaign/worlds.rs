@@ -29,6 +29,8 @@ pub(super) enum Worlds {
     Narrow,
     /// Disks stall together.
     Stalls,
+    /// Nodes sleep through elections.
+    Sleepy,
     /// Clients give up soon.
     Hasty,
     /// Workers wait for elements, and other clients use all else.
@@ -40,7 +42,7 @@ pub(super) enum Worlds {
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 13] = [
+    const NAMED: [(Worlds, &str); 14] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -50,6 +52,7 @@ impl Worlds {
         (Worlds::Misreads, "--misreads"),
         (Worlds::Narrow, "--narrow"),
         (Worlds::Stalls, "--stalls"),
+        (Worlds::Sleepy, "--sleepy"),
         (Worlds::Hasty, "--hasty"),
         (Worlds::Queues, "--queues"),
         (Worlds::Cramped, "--cramped"),
@@ -70,6 +73,7 @@ impl Worlds {
             Worlds::Misreads => return Options::misreads(seed),
             Worlds::Narrow => return Options::narrow(seed),
             Worlds::Stalls => return Options::stalls(seed),
+            Worlds::Sleepy => return Options::sleepy(seed),
             Worlds::Hasty => return Options::hasty(seed),
             Worlds::Queues => return Options::queues(seed),
             Worlds::Cramped => return Options::cramped(seed),
@@ -122,6 +126,7 @@ impl Worlds {
             }
             Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
+            Worlds::Sleepy => [&MEMBERS[..], &["pauses", "clogs"]].concat(),
             Worlds::Hasty => [&MEMBERS[..], &["answered unknown"]].concat(),
             Worlds::Queues => {
                 [&MEMBERS[..], &["answered unblocked", "copies invalidated"]].concat()

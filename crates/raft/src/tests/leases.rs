@@ -154,6 +154,7 @@ impl Trial {
 
     /// With everything mended, what is proposed is committed everywhere, and then there is silence; when the leader
     /// or a learner falls in that silence, the others go on, and rest without it; when it is back, it catches up.
+    /// A leader that sleeps through all of that wakes to a read.
     fn heal(&mut self) {
         let faults = core::mem::take(&mut self.faults);
         self.dead.clear();
@@ -175,6 +176,14 @@ impl Trial {
             self.restart(node);
             self.settle(self.chain);
         }
+        if faults && falls.is_some() {
+            let sleeper = self.leader().expect("all follow it");
+            self.asleep.insert(sleeper);
+            self.settle(self.chain + 3);
+            self.asleep.clear();
+            self.read(sleeper);
+            self.settle(self.chain);
+        }
     }
 
     /// Who leads the latest term. One of an earlier term that nobody tells may rest for ever.
@@ -189,7 +198,9 @@ impl Trial {
         for _ in 0..6000 {
             self.act();
             self.judge();
-            let Some(leader) = self.leader() else { continue };
+            let Some(leader) = self.leader().filter(|id| !self.asleep.contains(id)) else {
+                continue;
+            };
             let core = self.world.core(leader).expect("it leads");
             let (members, settled) = (core.configuration().members(), core.is_settled());
             if self.chain < goal {
@@ -200,7 +211,7 @@ impl Trial {
                 );
             }
             let done = |id| {
-                let core = self.world.core(id);
+                let core = self.world.core(id).filter(|_| !self.asleep.contains(&id));
                 core.is_none_or(|core| core.is_quiet() && core.commit_index() >= goal)
             };
             // One that was removed is told nothing any more.
@@ -424,6 +435,12 @@ impl Trial {
             self.world.request(node, Request::Transfer { to });
             return;
         }
+        self.read(node);
+    }
+
+    fn read(&mut self, node: NodeId) {
+        self.contexts += 1;
+        let context = self.contexts;
         self.judge();
         if self.world.core(node).is_some() {
             self.reads.insert(context, (node, self.chain, self.sent));
@@ -599,7 +616,7 @@ pub(super) const MUTANTS: [Mutant; 9] = [
 pub(super) const ALL_MUTANTS: [Mutant; 2] =
     [Mutant::RoundCountsItselfRemoved, Mutant::RestInHandover];
 
-pub(super) const QUIET_MUTANTS: [Mutant; 1] = [Mutant::PeerDownUnheard];
+pub(super) const QUIET_MUTANTS: [Mutant; 2] = [Mutant::PeerDownUnheard, Mutant::TrustRest];
 
 /// The formula, against exact arithmetic with the worst of clocks.
 #[test]

@@ -22,6 +22,7 @@ mod scripts;
 mod seeds;
 mod sessions;
 mod shrinking;
+mod sleep;
 mod staleness;
 mod stalls;
 mod witnesses;
