@@ -13,6 +13,7 @@
 //! | `events` | what happened to which key, for those who listen |
 //! | `view` | what a command may do: [`View`] reads, [`Writer`] writes |
 //! | `work` | how much it may do: [`Work`] |
+//! | `transaction` | commands that share one reply: [`Transaction`] |
 //! | `snapshot` | a [`Db`] in chunks, and back |
 //! | `slice` | some keys leave a state for another |
 //! | `changes` | which of them have changed since |
@@ -60,6 +61,7 @@ mod subcommands;
 mod sum;
 #[cfg(test)]
 mod tests;
+mod transaction;
 mod value;
 mod view;
 mod work;
@@ -82,6 +84,7 @@ pub use spec::{
     unknown, wrong_arity,
 };
 pub use subcommands::{Sub, full_name, help, subcommand};
+pub use transaction::{Transaction, too_long};
 pub use value::{
     Collection, Hash, Head, Id, Kind, List, Pending, Progress, Set, SortedSet, Stream, Value,
 };
@@ -103,6 +106,8 @@ pub struct Context {
     pub index: u64,
     /// For commands that choose.
     pub seed: u64,
+    /// So many bytes of the longest reply are for the other commands of its [`Transaction`].
+    pub taken: usize,
 }
 
 /// Why a read is not answered yet.

@@ -12,6 +12,7 @@ mod scripts;
 mod streams;
 mod sum;
 mod table;
+mod transactions;
 mod twin;
 mod values;
 mod work;
@@ -26,7 +27,7 @@ fn args(line: &str) -> Args {
 }
 
 fn at(now_ms: u64, index: u64) -> Context {
-    Context { now_ms, committed_ms: 0, index, seed: index }
+    Context { now_ms, committed_ms: 0, index, seed: index, taken: 0 }
 }
 
 /// Executes a line whose arguments hold no blanks.

@@ -37,6 +37,8 @@ const SCRIPT: u64 = 1 << 17;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     done: Cell<u64>,
+    /// A command has not shown all that it was asked for, because that was too long.
+    is_withheld: Cell<bool>,
     is_rehearsed: bool,
     edition: Edition,
 }
@@ -46,7 +48,7 @@ impl Work {
     pub const ENOUGH: u64 = 1 << 26;
 
     pub(crate) fn new(edition: Edition, is_rehearsed: bool) -> Work {
-        Work { done: Cell::new(0), is_rehearsed, edition }
+        Work { is_rehearsed, edition, ..Work::default() }
     }
 
     /// So far, in units of about a nanosecond.
@@ -93,6 +95,13 @@ impl Work {
         }
     }
 
+    /// So many elements were drawn, to be answered or not.
+    pub(crate) fn chosen(&self, count: usize) {
+        if self.edition >= Edition::Eighth {
+            self.elements(count);
+        }
+    }
+
     pub(crate) fn removed(&self, count: usize) {
         self.bytes(count * REMOVED);
     }
@@ -111,6 +120,21 @@ impl Work {
             }
             _ => self.elements(1),
         }
+    }
+
+    /// The command shows less than it was asked for, or nothing, because that is too long. It voids a rehearsal:
+    /// effects are applied each with all the room, and might take what was left here.
+    #[cold]
+    pub(crate) fn withhold(&self) {
+        if self.edition >= Edition::Eighth {
+            self.is_withheld.set(true);
+            self.add(if self.is_rehearsed { REHEARSED + 1 } else { 0 });
+        }
+    }
+
+    /// Whether anything was [withheld](Work::withhold) since this was asked last.
+    pub(crate) fn take_withheld(&self) -> bool {
+        self.is_withheld.take()
     }
 
     /// As [`crate::glob`]; false if that is too much.

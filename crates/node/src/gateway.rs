@@ -258,6 +258,8 @@ pub(crate) enum What {
         local: Vec<(usize, Reply)>,
         /// What is done here if it is executed, by place.
         deferred: Vec<(usize, Args)>,
+        /// How many commands the group was sent. It may answer fewer ([`data::Transaction`]).
+        sent: usize,
     },
     /// One part; its reply is the command's.
     Relay {

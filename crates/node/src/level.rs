@@ -44,6 +44,7 @@
 //! | 24 | entries of the sixth; a split that waits for a drop says so |
 //! | 25 | entries of the seventh; an operator sets a keyspace's time back |
 //! | 26 | on a crowded node, groups stay quiet while they are read |
+//! | 27 | entries of the eighth edition |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -58,7 +59,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 26;
+pub const LEVEL: u16 = 27;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -69,7 +70,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         19..=22 => Edition::Fourth,
         23 => Edition::Fifth,
         24 => Edition::Sixth,
-        _ => Edition::Seventh,
+        25 | 26 => Edition::Seventh,
+        _ => Edition::Eighth,
     }
 }
 

@@ -243,7 +243,7 @@ impl Machine {
             return Outcome::Stale(epoch);
         }
         let (time, planted) = (self.time.millis(), self.planted);
-        let cx = Context { now_ms: time, committed_ms: time, index, seed: proposal.seed };
+        let cx = Context { now_ms: time, committed_ms: time, index, seed: proposal.seed, taken: 0 };
         let operation = &proposal.body.operation;
         if let State::Keyspace(keys) = &mut self.state
             && let Some(reply) = keys.change_hands(index, operation, &mut self.time, planted)
@@ -368,7 +368,7 @@ impl Machine {
         }
         let early = self.planted.is(Mutant::ReadBeforeExpiry);
         let committed_ms = if early { now_ms } else { self.time.millis() };
-        let cx = Context { now_ms, committed_ms, index: self.applied, seed };
+        let cx = Context { now_ms, committed_ms, index: self.applied, seed, taken: 0 };
         let keys = match &self.state {
             State::Keyspace(keys) => keys,
             // How new the asker's own catalog must be.

@@ -38,6 +38,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Fifth => 0x43,
         Edition::Sixth => 0x44,
         Edition::Seventh => 0x45,
+        Edition::Eighth => 0x46,
     }
 }
 

@@ -25,11 +25,14 @@ pub enum Edition {
     /// SORT and XADD are bounded; XAUTOCLAIM and sums of floats pay for what they look at;
     /// categories of ACL are Redis'.
     Seventh,
+    /// Level 27: the commands of a transaction share the room for its reply, and change no key that it could not show;
+    /// a single value is weighed before it is taken.
+    Eighth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 7] = [
+    pub const ALL: [Edition; 8] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -37,9 +40,10 @@ impl Edition {
         Edition::Fifth,
         Edition::Sixth,
         Edition::Seventh,
+        Edition::Eighth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Seventh;
+    pub const NEWEST: Edition = Edition::Eighth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -507,6 +507,10 @@ pub enum Mutant {
     OvertakeUnknown,
     /// node: a group is not told that a client who waited is gone.
     LeaveInSilence,
+    /// data: each command of a transaction may take as much as one reply can show.
+    RoomForEach,
+    /// data: a transaction changes a key that it could not show.
+    ChangeUnshown,
     /// leaderless, abd: a replica says what it holds of a key before that is durable.
     AnswerBeforeSync,
     /// explorer: states that differ only in what is in flight count as one.

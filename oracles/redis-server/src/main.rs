@@ -269,7 +269,7 @@ fn history(before: &[Args], command: &Args) -> String {
 fn exchange(server: &mut Server, tables: &mut Ours, ours: bool) -> Result<(), String> {
     let mut dumps: Vec<Args> = Vec::new();
     tables.db.each(|key, _| dumps.push([b"DUMP", key].into_iter().collect()));
-    let cx = Context { now_ms: 1, committed_ms: 1, index: 1, seed: 0 };
+    let cx = Context { now_ms: 1, committed_ms: 1, index: 1, seed: 0, taken: 0 };
     let payloads: Vec<Reply> = match ours {
         true => dumps.iter().map(|dump| tables.execute(cx, dump)).collect(),
         false => server.ask(&dumps),
@@ -314,7 +314,7 @@ fn round(server: &mut Server, seed: u64, planted: Planted) -> Result<(), String>
                 false => workload.command(&mut prng),
             };
             let index = batch * BATCH + i + 1;
-            let cx = Context { now_ms: 1, committed_ms: 1, index, seed: prng.next_u64() };
+            let cx = Context { now_ms: 1, committed_ms: 1, index, seed: prng.next_u64(), taken: 0 };
             let sent =
                 |it: &Args| if scripted { scripts::wrapped(it, version) } else { it.clone() };
             let ours = tables.execute(cx, &sent(&command));

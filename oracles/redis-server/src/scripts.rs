@@ -44,7 +44,7 @@ pub(crate) fn run(server: &mut Server, count: u64, first: u64) -> usize {
         let commands: Vec<Args> = programs.iter().map(command).collect();
         let theirs = server.ask(&commands);
         for ((program, command), theirs) in programs.iter().zip(&commands).zip(theirs) {
-            let cx = Context { now_ms: 1, committed_ms: 1, index: 1, seed: 1 };
+            let cx = Context { now_ms: 1, committed_ms: 1, index: 1, seed: 1, taken: 0 };
             let ours =
                 comparable(read_back(&execute(&mut Db::default(), cx, command), Version::Resp2));
             let theirs = comparable(theirs);

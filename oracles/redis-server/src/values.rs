@@ -57,7 +57,7 @@ fn used(server: &mut Server) -> usize {
 }
 
 fn context(index: u64) -> Context {
-    Context { now_ms: 1, committed_ms: 1, index, seed: index }
+    Context { now_ms: 1, committed_ms: 1, index, seed: index, taken: 0 }
 }
 
 /// Time that this thread has had a processor: others share the machine.

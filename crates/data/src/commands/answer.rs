@@ -39,8 +39,7 @@ pub(super) struct Answer {
 impl Answer {
     pub(super) fn new(db: &View<'_>) -> Answer {
         let is_bounded = db.edition() >= Edition::Seventh;
-        let most =
-            if is_bounded { db.max_value().saturating_add(LONGEST_REPLY) } else { usize::MAX };
+        let most = if is_bounded { longest(db) - db.cx().taken } else { usize::MAX };
         Answer { weight: AROUND, most, is_begun: false }
     }
 
@@ -56,9 +55,21 @@ impl Answer {
         !core::mem::replace(&mut self.is_begun, true) || !self.is_full()
     }
 
+    /// Whether it has an element.
+    pub(super) fn is_begun(&self) -> bool {
+        self.is_begun
+    }
+
     /// Whether no other element will go in.
     pub(super) fn is_closed(&self) -> bool {
         self.is_begun && self.is_full()
+    }
+
+    /// All that [goes in](Answer::takes) has.
+    pub(super) fn end(self, db: &View<'_>) {
+        if self.is_full() && db.edition() >= Edition::Eighth {
+            self.withhold(db);
+        }
     }
 
     fn is_full(&self) -> bool {
@@ -82,16 +93,38 @@ impl Answer {
         self.check(db)
     }
 
+    /// Refuses a command that is about to take one thing of so many `bytes`, if that would not go in.
+    pub(super) fn fits(&self, db: &View<'_>, bytes: usize) -> Result<(), Reply> {
+        if db.edition() < Edition::Eighth {
+            return Ok(());
+        }
+        Answer { weight: self.weight + bytes, ..*self }.check(db)
+    }
+
     fn check(&self, db: &View<'_>) -> Result<(), Reply> {
         if !self.is_full() {
             return Ok(());
         }
-        db.work().bytes(IN_VAIN * self.most);
+        self.withhold(db);
         Err(Reply::err(format!(
             "ERR the reply would have more than {} bytes: nothing was done; ask for fewer elements",
             self.most
         )))
     }
+
+    fn withhold(&self, db: &View<'_>) {
+        db.work().bytes(IN_VAIN * self.weight.min(longest(db)));
+        db.work().withhold();
+    }
+}
+
+fn longest(db: &View<'_>) -> usize {
+    db.max_value().saturating_add(LONGEST_REPLY)
+}
+
+/// [`Answer::fits`], of a reply that holds nothing else.
+pub(super) fn fits(db: &View<'_>, bytes: usize) -> Result<(), Reply> {
+    Answer::new(db).fits(db, bytes)
 }
 
 /// [`Answer::all`], of a reply that holds nothing else.

@@ -169,7 +169,8 @@ fn bitop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let sources = args.iter().skip(3).map(|key| db.get(key).map(Entry::string).transpose());
     let sources = sources.collect::<Result<Vec<_>, Reply>>()?;
     let len = sources.iter().flatten().map(|bytes| bytes.len()).max().unwrap_or(0);
-    Room::of(FOLDED.max(db.max_value().saturating_mul(4))).take(sources.iter().map(|_| len))?;
+    Room::of(FOLDED.max(db.max_value().saturating_mul(4)))
+        .take(db.work(), sources.iter().map(|_| len))?;
     db.work().bytes(len * sources.len());
     let byte = |source: &Option<&stdx::Bytes>, i: usize| {
         source.and_then(|bytes| bytes.get(i).copied()).unwrap_or(0)

@@ -169,8 +169,7 @@ fn moves(keys: &[Keys]) -> bool {
 fn pop_list(db: &mut Writer<'_>, args: &Args, side: lists::Side) -> Result<Reply, Reply> {
     patience(args)?;
     for key in awaited(args) {
-        if db.collection::<List>(key)?.is_some() {
-            let element = db.edit(key, |list| Ok((side.pop(list), true)))?;
+        if let Some(element) = side.pop_one(db, key)? {
             return Ok(Reply::Array(vec![Reply::bulk(key), element]));
         }
     }

@@ -50,10 +50,11 @@ impl Choice {
         let seed = db.cx().seed;
         let count = self.count.unwrap_or(-1);
         let size = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
+        db.work().chosen(if count < 0 { size } else { size.min(len) });
         if count < 0 {
             let mut prng = Prng::new(seed);
             let chosen: Vec<usize> = (0..size).map(|_| prng.index(len)).collect();
-            Room::for_copies(db.max_value()).take(chosen.iter().copied().map(bytes))?;
+            Room::for_copies(db.max_value()).take(db.work(), chosen.iter().copied().map(bytes))?;
             return Ok(chosen);
         }
         Ok(distinct(len, size, seed))

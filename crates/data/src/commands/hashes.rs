@@ -122,7 +122,8 @@ fn hget(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 fn hmget(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let hash: Option<&Hash> = db.collection(args.get(1))?;
     let values: Vec<_> = args.iter().skip(2).map(|field| hash?.get(field)).collect();
-    Room::for_copies(db.max_value()).take(values.iter().flatten().map(|value| value.len()))?;
+    Room::for_copies(db.max_value())
+        .take(db.work(), values.iter().flatten().map(|value| value.len()))?;
     Ok(Reply::Array(values.into_iter().map(|it| it.map_or(Reply::Null, Reply::bulk)).collect()))
 }
 

@@ -1,6 +1,6 @@
 //! Lists: elements in a row, cheap at both ends.
 
-use super::answer::{Answer, listed};
+use super::answer::{Answer, fits, listed};
 use super::{at_least, counted, integer, key, keys_behind, rows, syntax};
 use crate::spec::{Group, Run, lookup, wrong_arity};
 use crate::value::List;
@@ -88,10 +88,21 @@ impl Side {
     }
 
     /// Takes the outermost element.
-    pub(super) fn pop(self, list: &mut List) -> Reply {
+    fn pop(self, list: &mut List) -> Reply {
         let mut popped = Reply::Null;
         self.remove(list, 1, |element| popped = Reply::bulk(element));
         popped
+    }
+
+    /// The same for a client, if there is a list.
+    pub(super) fn pop_one(self, db: &mut Writer<'_>, key: &[u8]) -> Result<Option<Reply>, Reply> {
+        let Some(list) = db.collection::<List>(key)? else { return Ok(None) };
+        let outermost = match self {
+            Side::Left => list.iter(0).next(),
+            Side::Right => list.iter_back(list.len()).next(),
+        };
+        fits(&db.view(), key.len() + outermost.map_or(0, <[u8]>::len))?;
+        db.change(key, |list| Ok((self.pop(list), true)))
     }
 
     /// Takes up to `count` elements, the outermost first, if there is a list.
@@ -151,8 +162,7 @@ fn pop(db: &mut Writer<'_>, args: &Args, side: Side) -> Result<Reply, Reply> {
         return Err(wrong_arity(lookup(args.name()).expect("it is this command's own row")));
     }
     if args.len() == 2 {
-        let popped = db.change(args.get(1), |list| Ok((side.pop(list), true)));
-        return Ok(popped?.unwrap_or(Reply::Null));
+        return Ok(side.pop_one(db, args.get(1))?.unwrap_or(Reply::Null));
     }
     let count = at_least(args, 2, 0, "value is out of range, must be positive")?;
     Ok(side.pop_many(db, args.get(1), count)?.unwrap_or(Reply::NullArray))

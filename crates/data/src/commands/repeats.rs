@@ -1,6 +1,7 @@
 //! Commands that may use one value many times. A short one could take all memory; and it would on every replica, and
 //! again whenever the log is replayed. So they are refused beforehand. For their time see `crate::work`.
 
+use crate::work::Work;
 use std::collections::BTreeMap;
 use wire::resp::Reply;
 
@@ -27,10 +28,16 @@ impl Room {
         Room::of(max_value.saturating_add(COPIED))
     }
 
-    pub(super) fn take(&mut self, mut lengths: impl Iterator<Item = usize>) -> Result<(), Reply> {
+    pub(super) fn take(
+        &mut self,
+        work: &Work,
+        mut lengths: impl Iterator<Item = usize>,
+    ) -> Result<(), Reply> {
         let left = lengths.try_fold(self.left, |left, len| left.checked_sub(len + EACH));
-        let refused =
-            || Reply::err(format!("ERR it would go through more than {} bytes", self.all));
+        let refused = || {
+            work.withhold();
+            Reply::err(format!("ERR it would go through more than {} bytes", self.all))
+        };
         self.left = left.ok_or_else(refused)?;
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! SET and what grew out of it.
 
+use super::answer::fits;
 use super::{integer, key, rows, syntax};
 use crate::entry::Entry;
 use crate::spec::{Group, Run};
@@ -109,8 +110,11 @@ fn invalid_expire(args: &Args) -> Reply {
     Reply::err(format!("ERR invalid expire time in '{name}' command"))
 }
 
+/// What is about to be replaced or removed.
 fn current(db: &Writer<'_>, key: &[u8]) -> Result<Reply, Reply> {
-    Ok(Reply::bulk_or_null(db.get(key).map(Entry::string).transpose()?.cloned()))
+    let Some(bytes) = db.get(key).map(Entry::string).transpose()? else { return Ok(Reply::Null) };
+    fits(&db.view(), bytes.len())?;
+    Ok(Reply::Bulk(bytes.clone()))
 }
 
 fn get(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -182,6 +186,7 @@ fn getex(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let expiry = if options.persist { None } else { options.at(args, db.cx().now_ms)?.or(was) };
     // Without a change the key was only read, and no WATCH of it breaks.
     if expiry != was {
+        fits(&db.view(), bytes.len())?;
         db.set(key, Value::String(bytes.clone()), expiry);
     }
     Ok(Reply::Bulk(bytes))

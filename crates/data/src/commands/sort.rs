@@ -147,6 +147,7 @@ impl<'a> Sorter<'a> {
             None => return Ok((Vec::new(), None)),
             Some(Value::String(_)) => return Err(wrong_type()),
             Some(value) if value.len() > MOST && self.edition >= Edition::Seventh => {
+                self.work.withhold();
                 return Err(Reply::err(format!("ERR SORT takes no more than {MOST} elements")));
             }
             Some(Value::Collection(collection)) => &**collection,
@@ -212,7 +213,7 @@ impl<'a> Sorter<'a> {
                     b"#" => Some(element),
                     pattern => self.find(pattern, element)?,
                 };
-                room.take([found.map_or(0, <[u8]>::len)].into_iter())?;
+                room.take(self.work, [found.map_or(0, <[u8]>::len)].into_iter())?;
                 all.push(found.map_or(Reply::Null, Reply::bulk));
             }
         }

@@ -48,7 +48,7 @@ fn values(seed: u64) -> Db {
     let names = if seed.is_multiple_of(2) { 12 } else { 3_000 };
     let workload = Workload { names, keys: 2, wrong: 0 };
     for index in 1..400 {
-        let cx = Context { now_ms: 1, committed_ms: 1, index, seed: prng.next_u64() };
+        let cx = Context { now_ms: 1, committed_ms: 1, index, seed: prng.next_u64(), taken: 0 };
         execute(&mut db, cx, &workload.command(&mut prng));
     }
     db

@@ -48,7 +48,13 @@ impl Copied {
         for _ in 0..self.prng.below(20) {
             self.index += 1;
             let now_ms = self.index / 4;
-            let cx = Context { now_ms, committed_ms: now_ms, index: self.index, seed: self.index };
+            let cx = Context {
+                now_ms,
+                committed_ms: now_ms,
+                index: self.index,
+                seed: self.index,
+                taken: 0,
+            };
             self.from.expire_due(now_ms, 4);
             execute(&mut self.from, cx, &random_command(&mut self.prng));
         }

@@ -323,7 +323,13 @@ fn random_keys_are_there() {
     let mut prng = Prng::new(1);
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..500 {
-        let cx = crate::Context { now_ms: 1, committed_ms: 0, index: 9, seed: prng.next_u64() };
+        let cx = crate::Context {
+            now_ms: 1,
+            committed_ms: 0,
+            index: 9,
+            seed: prng.next_u64(),
+            taken: 0,
+        };
         let Ok(Reply::Bulk(key)) = read(&db, cx, &args("randomkey")) else { panic!() };
         seen.insert(key);
     }

@@ -13,7 +13,7 @@ fn random(db: &mut Db, prng: &mut Prng, index: u64) {
         3 => format!("APPEND k{key} x"),
         _ => format!("SET k{key} {}", prng.below(1_000)),
     };
-    let cx = Context { now_ms: index, committed_ms: index, index, seed: 0 };
+    let cx = Context { now_ms: index, committed_ms: index, index, seed: 0, taken: 0 };
     execute(db, cx, &line.split(' ').map(str::as_bytes).collect::<Args>());
     if prng.chance(1, 10) {
         db.expire_due(index, 4);

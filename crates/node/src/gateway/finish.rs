@@ -180,17 +180,9 @@ impl Node {
                 let refusal = conn.backup.as_mut().and_then(|it| it.admit(reply).err());
                 conn.reply_with_evidence(0, refusal.as_ref().unwrap_or(reply));
             }
-            What::Exec { local, deferred } => {
-                let reply = match busy.parts.into_iter().flat_map(|part| part.replies).next() {
-                    Some(Reply::Array(replies)) => {
-                        self.executed(now, id, replies, (local, deferred), out)
-                    }
-                    Some(Reply::Error(text)) if text.starts_with("ERR done,") => {
-                        self.executed(now, id, Vec::new(), (local, deferred), out);
-                        Reply::Error(text)
-                    }
-                    other => other.unwrap_or(Reply::NullArray),
-                };
+            What::Exec { local, deferred, sent } => {
+                let said = busy.parts.into_iter().flat_map(|part| part.replies).next();
+                let reply = self.exec_answered(now, id, (said, sent), (local, deferred), out);
                 self.conn(id).reply_with_evidence(0, &reply);
             }
             What::Spread(merge, stray) => {

@@ -244,6 +244,7 @@ impl Node {
         let user = self.conn(id).user.clone();
         let Shares { local, deferred, commands, write } = self.divide(now, id, multi, sent);
         let watches = watches.into_iter().map(|watch| watch.seen).collect();
+        let sent = commands.len();
         let operation = Operation::Batch(vec![Item::Exec { watches, commands }]);
         let asked = group.map(|group| (group, self.with_caller(id, group, operation)));
         self.conn(id).user = user; // So far AUTH has only said whose rights count behind it.
@@ -252,7 +253,7 @@ impl Node {
             self.conn(id).reply(&reply);
             return Ok(());
         };
-        self.wait(now, id, What::Exec { local, deferred }, vec![args]);
+        self.wait(now, id, What::Exec { local, deferred, sent }, vec![args]);
         self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
         Ok(())
     }
@@ -307,8 +308,30 @@ impl Node {
         shares
     }
 
+    /// The reply to EXEC, of what a group has `said` to the commands that it was `sent`.
+    pub(super) fn exec_answered(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        (said, sent): (Option<Reply>, usize),
+        own: (Placed<Reply>, Placed<Args>),
+        out: &mut Effects<Node>,
+    ) -> Reply {
+        match said {
+            Some(Reply::Array(mut replies)) => {
+                replies.resize_with(sent, || Reply::err("ERR not done: the replies are too long"));
+                self.executed(now, id, replies, own, out)
+            }
+            Some(Reply::Error(text)) if text.starts_with("ERR done,") => {
+                self.executed(now, id, Vec::new(), own, out);
+                Reply::Error(text)
+            }
+            other => other.unwrap_or(Reply::NullArray),
+        }
+    }
+
     /// A transaction was executed: does what has waited for that, and puts the replies made here among the group's.
-    pub(super) fn executed(
+    fn executed(
         &mut self,
         now: Now,
         id: ConnId,

@@ -1,12 +1,11 @@
 //! A connection's commands and transactions, executed in order.
 
-use super::replies::Together;
 use super::{Keys, Replies, Stage};
 use crate::proposal::Item;
 use crate::tables::out_of_memory;
 use crate::user::User;
 use data::script::{Caller, Denial, publishes};
-use data::{Context, Db, Spec, Unready};
+use data::{Context, Db, Spec, Transaction, Unready};
 use stdx::{Bytes, Edition, Prng};
 use wire::resp::{Args, Reply};
 
@@ -60,10 +59,14 @@ impl Item {
             Item::Caller(_) => Reply::Null,
             Item::Exec { .. } if !self.watches_hold(db, cx) => Reply::NullArray,
             Item::Exec { commands, .. } => {
-                let mut all = Together::new(db);
+                let mut all = Transaction::new(db, commands.len());
                 for (cx, args) in seeded(cx, commands) {
-                    let reply = db.work().check().err().unwrap_or_else(|| run(db, cx, args));
-                    all.push(reply, db);
+                    if !all.goes_on(db) {
+                        break;
+                    }
+                    let cx = all.context(db, cx);
+                    let reply = all.refusal(db, args).unwrap_or_else(|| run(db, cx, args));
+                    all.push(db, args, reply);
                 }
                 all.reply()
             }
@@ -88,9 +91,12 @@ impl Item {
             Item::Caller(_) | Item::Effects { .. } => Ok(Reply::Null),
             Item::Exec { .. } if !self.watches_hold(db, cx) => Ok(Reply::NullArray),
             Item::Exec { commands, .. } => {
-                let mut all = Together::new(db);
+                let mut all = Transaction::new(db, commands.len());
                 for (cx, args) in seeded(cx, commands) {
-                    all.push(run(cx, args)?, db);
+                    if !all.goes_on(db) {
+                        break;
+                    }
+                    all.push(db, args, run(all.context(db, cx), args)?);
                     if let Err(refusal) = db.work().check() {
                         return Ok(refusal);
                     }

@@ -1,7 +1,7 @@
 //! The replies to a request: how many go together, and what is remembered of them.
 
 use crate::proposal::Outcome;
-use data::{Db, LONGEST_REPLY};
+use data::{Db, LONGEST_REPLY, too_long};
 use wire::resp::Reply;
 
 /// A batch ends once its replies have more bytes than this.
@@ -30,47 +30,6 @@ impl Replies {
         let weight = reply.weight();
         self.bytes += weight;
         self.list.push(if weight > self.longest { too_long(weight, self.longest) } else { reply });
-    }
-}
-
-/// What the command did stands; only its answer is too long to give.
-#[cold]
-fn too_long(weight: usize, longest: usize) -> Reply {
-    Reply::err(format!("ERR done, but the reply has {weight} bytes, more than {longest}"))
-}
-
-/// The replies to a transaction. None is kept once they are too long: it may ask for one value a million times.
-pub(super) struct Together {
-    list: Vec<Reply>,
-    bytes: usize,
-    longest: usize,
-    /// Some commands were too much work.
-    is_cut: bool,
-}
-
-impl Together {
-    pub(super) fn new(db: &Db) -> Together {
-        let bytes = Reply::Array(Vec::new()).weight();
-        Together { list: Vec::new(), bytes, longest: db.max_value() + LONGEST_REPLY, is_cut: false }
-    }
-
-    pub(super) fn push(&mut self, reply: Reply, db: &Db) {
-        self.is_cut |= reply.is_error() && db.work().is_spent();
-        db.work().reply(&reply);
-        self.bytes += reply.weight();
-        if self.bytes <= self.longest {
-            self.list.push(reply);
-        }
-    }
-
-    pub(super) fn reply(self) -> Reply {
-        match self.bytes > self.longest {
-            false => Reply::Array(self.list),
-            true if self.is_cut => Reply::err(
-                "UNKNOWN too much work at once: only the first commands were done, and their replies are too long",
-            ),
-            true => too_long(self.bytes, self.longest),
-        }
     }
 }
 

@@ -131,6 +131,8 @@ fn each_level_writes_the_edition_that_its_nodes_read() {
         (23, 0x43),
         (24, 0x44),
         (25, 0x45),
+        (26, 0x45),
+        (27, 0x46),
     ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };

@@ -78,9 +78,36 @@ fn replies_that_repeat_a_value_are_refused_before_they_are_made() {
         &["SET done 1", "CONFIG SET slowlog-max-len 7", "EXEC"],
     ]
     .concat();
-    assert!(trio.run(0, 1, &exec).contains("-ERR done, but the reply has 41943378 bytes"));
-    assert_eq!(trio.run(0, 1, &["EXISTS to", "EXISTS done"]), ":0 :1");
-    assert!(trio.run(0, 1, &["CONFIG GET slowlog-max-len"]).ends_with(" 7"));
+    let said = trio.run(0, 1, &exec);
+    assert_eq!(said.matches("-ERR done, but the reply has 1048584 bytes").count(), 8);
+    assert_eq!(trio.run(0, 2, &["EXISTS to", "EXISTS done"]), ":0 :1");
+    assert!(trio.run(0, 2, &["CONFIG GET slowlog-max-len"]).ends_with(" 7"));
+}
+
+/// With a script it is rehearsed, where the pop is refused; as an effect it would have all the room, and be done.
+#[test]
+fn a_transaction_removes_nothing_that_it_cannot_show() {
+    let mut trio = Trio::with(64 << 20, plain);
+    let push = format!("RPUSH l {}", "v".repeat(1 << 20));
+    (0..34).for_each(|_| _ = trio.run(0, 1, &[&push]));
+    let said = trio.run(0, 1, &["MULTI", "LRANGE l 0 -1", "DEL l", "INCR n", "EXEC"]);
+    assert!(said.ends_with("about the same key was too long :1"), "{said:.400}");
+    let behind = ["EXISTS n"; 3_000];
+    let exec = [&["MULTI", "EVAL return(1) 0", "LPOP l 32"][..], &behind, &["EXEC"]].concat();
+    assert!(trio.run(0, 1, &exec).contains(":1 -ERR the reply would have more than"));
+    assert_eq!(trio.run(1, 1, &["LLEN l"]), ":34");
+}
+
+#[test]
+fn a_transaction_ends_when_not_even_its_refusals_fit() {
+    let mut trio = Trio::with(64 << 20, plain);
+    trio.run(0, 1, &["SETRANGE k 1000000 x", "LLEN waits-for-the-newest-level"]);
+    let gets = [&["GET k"; 30][..], &["GETRANGE k 0 400"; 20_000]].concat();
+    let exec = [&["MULTI", "SET a 1"][..], &gets, &["SET b 1", "PING", "EXEC"]].concat();
+    let said = trio.run(0, 1, &exec);
+    assert!(said.contains(" *20033 +OK "), "each command has its reply");
+    assert!(said.ends_with("-ERR not done: the replies are too long +PONG"));
+    assert_eq!(trio.run(0, 2, &["EXISTS a", "EXISTS b"]), ":1 :0");
 }
 
 /// It would not fit a frame between nodes, and nothing behind it would be committed.

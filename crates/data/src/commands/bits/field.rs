@@ -1,6 +1,7 @@
 //! BITFIELD: integers of any width at any bit.
 
 use super::{byte_at, offset, syntax};
+use crate::commands::answer::fits;
 use crate::commands::integer;
 use crate::view::{View, Writer};
 use alloc::collections::BTreeMap;
@@ -176,6 +177,7 @@ pub(super) fn bitfield(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply>
     let steps = parse(args, db.max_value(), false)?;
     let writes = steps.iter().filter(|(_, operation, _)| !matches!(operation, Operation::Get));
     let len = writes.map(|(field, ..)| (field.at + field.bits).div_ceil(8)).max();
+    fits(&db.view(), steps.len() * Reply::Null.weight())?;
     let mut draft = Draft::of(db.bytes(args.get(1))?);
     let replies = steps.into_iter().map(|step| run(&mut draft, step)).collect();
     let Draft { old, new } = draft;

@@ -331,5 +331,6 @@ pub(super) fn xautoclaim(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         Ok((Reply::Array(vec![bulk(next), Reply::Array(given), Reply::Array(gone)]), changed))
     });
     db.work().claims(judged);
+    answer.end(&db.view());
     reply
 }

@@ -211,11 +211,12 @@ pub(super) fn xread(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         answer.name(key);
         let entries = stream.entries(from).take(reading.count.unwrap_or(usize::MAX));
         let entries: Vec<Reply> = entries.map(shown).take_while(|it| answer.takes(it)).collect();
-        room.take(entries.iter().map(Reply::weight))?;
+        room.take(db.work(), entries.iter().map(Reply::weight))?;
         if !entries.is_empty() {
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
     }
+    answer.end(db);
     Ok(reply(found))
 }
 
@@ -269,6 +270,12 @@ impl Consumer<'_> {
     }
 }
 
+/// Of the entry that a group is given next.
+fn next_weight(stream: &Stream, group: &[u8]) -> usize {
+    let from = stream.group(group).and_then(|group| group.last.next());
+    from.and_then(|from| stream.entries(from).next()).map_or(0, |entry| shown(entry).weight())
+}
+
 pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let reading = Reading::parse(args)?;
     let (group, name) = reading.group.expect("parsed with a group");
@@ -291,8 +298,13 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
     for one in reading.each(args) {
         let (key, wish) = one?;
         let stream = db.collection::<Stream>(key)?;
-        if !stream.is_some_and(|stream| reading.is_served(stream, wish)) {
-            continue;
+        let Some(stream) = stream.filter(|it| reading.is_served(it, wish)) else { continue };
+        if !answer.is_begun() && !matches!(wish, Wish::Behind(_)) {
+            match answer.fits(&db.view(), key.len() + next_weight(stream, group)) {
+                Err(refusal) if found.is_empty() => return Err(refusal),
+                Err(_) => break,
+                Ok(()) => {}
+            }
         }
         let room = if reading.unacknowledged { most } else { db.room_for_pending(group, name) };
         let entries = edit_for(db, key, (group, name), |stream| {
@@ -308,11 +320,12 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         if entries.is_empty() && answer.is_closed() {
             break; // An empty list would say that nothing is pending.
         }
-        let is_full = left.take(entries.iter().map(Reply::weight)).is_err();
+        let is_full = left.take(db.work(), entries.iter().map(Reply::weight)).is_err();
         found.push((Reply::bulk(key), Reply::Array(entries)));
         if is_full {
             break; // No error: it has changed something.
         }
     }
+    answer.end(&db.view());
     Ok(reply(found))
 }

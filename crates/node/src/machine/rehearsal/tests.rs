@@ -208,11 +208,9 @@ fn a_transaction_says_where_it_was_too_much_work() {
     assert_eq!((&each[30], &n[0]), (&Reply::Int(16), &Reply::Int(16)));
     assert!(each[31..].iter().all(Reply::is_error));
     let (replies, n) = exec("GET long", 5_000);
-    assert!(
-        matches!(&replies[0], Reply::Error(it) if it.starts_with("UNKNOWN")),
-        "not all is done"
-    );
-    assert_eq!(n, [Reply::Int(4_096)]);
+    let [Reply::Array(each)] = &replies[..] else { panic!("{replies:?}") };
+    assert_eq!((&each[8_190], &n[0]), (&Reply::Int(4_096), &Reply::Int(4_096)));
+    assert!(each[8_191..].iter().all(Reply::is_error));
 }
 
 /// As an effect it would have room, and be done.
