@@ -239,14 +239,6 @@ impl Options {
         Options { profile: None, stalls: true, ..Options::rot(seed) }
     }
 
-    /// Or with nodes that sleep through elections; half of them hold leases. Other faults cut most sleeps short, so
-    /// three worlds in five have none but a rough network.
-    pub fn sleepy(seed: u64) -> Options {
-        let leases = (seed % 2 == 1).then_some(true);
-        let profile = (seed % 5 < 3).then_some(Profile::Rough);
-        Options { profile, sleepy: true, leases, ..Options::rot(seed) }
-    }
-
     /// Or with clients that append, and give up soon.
     pub fn hasty(seed: u64) -> Options {
         Options {

@@ -6,7 +6,7 @@
 //! asked as it fell asleep, when nothing had been written without it.
 
 use crate::plan::Request;
-use crate::setup::{Draw, ms};
+use crate::setup::{Draw, Options, Profile, ms};
 use crate::workload::Source;
 use sim::Fault;
 use stdx::{Duration, NodeId, Prng};
@@ -18,6 +18,16 @@ const LATECOMER: u64 = 500;
 const LATECOMERS: usize = 6;
 /// A pause begins within so long.
 const DROWSY: Duration = ms(60);
+
+impl Options {
+    /// The worlds of [`Options::rot`], with nodes that sleep through elections; half of them hold leases. Other faults
+    /// cut most sleeps short, so three worlds in five have none but a rough network.
+    pub fn sleepy(seed: u64) -> Options {
+        let leases = (seed % 2 == 1).then_some(true);
+        let profile = (seed % 5 < 3).then_some(Profile::Rough);
+        Options { profile, sleepy: true, leases, ..Options::rot(seed) }
+    }
+}
 
 /// One node's sleep.
 pub(crate) struct Sleep {
