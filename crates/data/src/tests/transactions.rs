@@ -223,3 +223,19 @@ fn what_is_withheld_voids_a_rehearsal() {
     exec(&mut db, Edition::Eighth, &cramped(0, commands("LPOP l")));
     assert!(db.work().is_spent());
 }
+
+#[test]
+fn what_was_withheld_before_a_transaction_is_not_held_against_it() {
+    let (mut db, get) = (filled(), args("GET v"));
+    db.begin(Edition::Eighth);
+    db.work().withhold();
+    let mut all = Transaction::new(&db, 2);
+    all.push(&db, &get, Reply::Null);
+    assert_eq!(all.refusal(&db, &args("DEL v")), None);
+}
+
+#[test]
+fn what_was_too_much_to_copy_is_not_deleted() {
+    let copies = format!("HMGET h{}; DEL h", " 0".repeat(100_000));
+    assert!(!loses(&filled(), Edition::Eighth, &commands(&copies).collect::<Vec<_>>()));
+}
