@@ -83,17 +83,21 @@ pub(crate) struct Process {
 
 impl Process {
     pub(crate) fn start(arguments: &[&str]) -> Process {
-        Process::start_with(arguments, Stdio::piped())
+        Process::of(ATOLL, arguments)
     }
 
-    fn start_with(arguments: &[&str], err: Stdio) -> Process {
-        let mut command = Command::new(ATOLL);
+    pub(crate) fn of(binary: &str, arguments: &[&str]) -> Process {
+        Process::start_with(binary, arguments, Stdio::piped())
+    }
+
+    fn start_with(binary: &str, arguments: &[&str], err: Stdio) -> Process {
+        let mut command = Command::new(binary);
         command.args(arguments).stdin(Stdio::null());
         let mut child = command
             .stdout(Stdio::piped())
             .stderr(err)
             .spawn()
-            .unwrap_or_else(|e| panic!("cannot start {ATOLL}: {e}"));
+            .unwrap_or_else(|e| panic!("cannot start {binary}: {e}"));
         let (out, err) = (Said::default(), Said::default());
         let mut listeners = vec![out.listen(child.stdout.take().expect("piped"))];
         listeners.extend(child.stderr.take().map(|pipe| err.listen(pipe)));
@@ -185,7 +189,7 @@ pub(crate) fn ready(http: SocketAddr) -> bool {
 
 /// Whether the newest feature level is in force. A new cluster is ready a moment before: until all nodes have heard
 /// what the others speak, what needs a level is refused.
-fn raised(http: SocketAddr) -> bool {
+pub(crate) fn raised(http: SocketAddr) -> bool {
     let level = format!("atoll_feature_level {}", node::LEVEL);
     page(http, "/metrics").is_some_and(|answer| answer.lines().any(|line| line == level))
 }
@@ -285,7 +289,7 @@ impl Cluster {
         assert!(self.nodes[node - 1].is_none(), "node {node} runs already");
         let path = self.write_config(&format!("node-{node}.toml"), &self.config(node));
         let path = path.to_str().expect("an ordinary path");
-        self.nodes[node - 1] = Some(Process::start_with(&["serve", "--config", path], err));
+        self.nodes[node - 1] = Some(Process::start_with(ATOLL, &["serve", "--config", path], err));
     }
 
     #[track_caller]

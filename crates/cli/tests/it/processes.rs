@@ -18,4 +18,5 @@ mod repair;
 mod restart;
 mod tls;
 mod unheard;
+mod upgrades;
 mod waiting;
