@@ -31,18 +31,21 @@ impl Node {
         if is_ours {
             return self.resolve(now, asker.number, outcome, out);
         }
+        let is_retry = matches!(outcome, Outcome::Forgotten);
         let outcome = match outcome {
             Outcome::Forgotten => self.unclaimed.get(id, asker).cloned().unwrap_or(outcome),
             _ => outcome,
         };
         let leads = group.raft.is_leading();
-        if group.full_nodes().all(|node| node != asker.node) {
-            self.keep_answer(now, id, asker, &outcome);
-            if leads {
-                self.send_back(now, (id, asker, true), outcome, out);
-            }
+        // A replica beside the gateway mostly has it too, but not one that lags or is quarantined.
+        let has_replica = group.full_nodes().any(|node| node == asker.node);
+        if !has_replica || leads {
+            self.keep_answer(now, id, (asker, has_replica), &outcome);
+        }
+        if leads && has_replica && !is_retry {
+            self.send_answer(id, asker, outcome, out); // In line it would hold up what is waited for.
         } else if leads {
-            self.send_answer(id, asker, outcome, out); // If it is lost, the replica there has it.
+            self.send_back(now, (id, asker, true), outcome, out);
         }
     }
 

@@ -75,6 +75,12 @@ impl Db {
         self.audits.is_some()
     }
 
+    /// As [`Db::check_sum`], no further than to the end of that collection.
+    pub fn finish_audit(&mut self, mut bytes: usize) -> Option<bool> {
+        let audits = self.audits.take()?;
+        self.audit(*audits, &mut bytes)
+    }
+
     fn meet_next(&mut self, left: &mut usize) -> Audits {
         let (sum, mut open) = (&mut self.sum, Vec::new());
         let scanned = self.table.scan(sum.cursor(), &mut |key, entry| {

@@ -1,7 +1,8 @@
 //! Answers to writes that are too long for a session to remember, until their gateways have them.
 //!
 //! One may be all that is left of what was popped, and a gateway without a replica cannot compute it. So each replica
-//! keeps it beside its state: whoever leads when the gateway asks again can say it once more.
+//! keeps it beside its state: whoever leads when the gateway asks again can say it once more. For a gateway
+//! with a replica only the leader does.
 //!
 //! Nothing here is replicated or bears on safety. Where an answer is missing, a retry hears that it is forgotten.
 
@@ -70,13 +71,20 @@ impl Unclaimed {
 }
 
 impl Node {
-    /// Keeps what a gateway without a replica is told, if its session does not, and there is room.
-    pub(super) fn keep_answer(&mut self, now: Now, id: GroupId, asker: Asker, outcome: &Outcome) {
+    /// Keeps what a gateway is told, if its session does not, and there is room. Half of that is for gateways
+    /// without a replica alone.
+    pub(super) fn keep_answer(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        (asker, has_replica): (Asker, bool),
+        outcome: &Outcome,
+    ) {
         self.unclaimed.release(id, asker, &self.groups[&id].machine);
         let Outcome::Done(replies) = outcome else { return };
         if is_memorable(replies)
             || self.unclaimed.get(id, asker).is_some()
-            || !self.has_room_to_keep(now)
+            || !self.has_room_to_keep(now, self.config.snapshot_bytes >> u8::from(has_replica))
         {
             return;
         }
@@ -89,11 +97,11 @@ impl Node {
 
     /// Most answers have long arrived, though nobody has said so: they yield to a new one
     /// once a usual request would have ended, and its gateway's wait for a forgotten answer too.
-    fn has_room_to_keep(&mut self, now: Now) -> bool {
-        if self.unclaimed.bytes >= self.config.snapshot_bytes {
+    fn has_room_to_keep(&mut self, now: Now, room: u64) -> bool {
+        if self.unclaimed.bytes >= room {
             self.drop_answers_older(now, 2 * self.config.request_timeout);
         }
-        self.unclaimed.bytes < self.config.snapshot_bytes
+        self.unclaimed.bytes < room
     }
 
     pub(crate) fn expire_answers(&mut self, now: Now) {

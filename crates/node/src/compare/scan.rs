@@ -63,7 +63,9 @@ impl Node {
     fn scan_slice(&mut self, id: GroupId, out: &mut Effects<Node>) -> bool {
         let Some(group) = self.groups.get_mut(&id) else { return false };
         let Some(keys) = group.machine.keys_mut() else { return false };
-        let Some(is_right) = keys.db.check_sum(SLICE) else {
+        let is_over = self.census.scan.slices > SLICES;
+        let verdict = if is_over { keys.db.finish_audit(SLICE) } else { keys.db.check_sum(SLICE) };
+        let Some(is_right) = verdict else {
             return self.census.scan.slices < SLICES || keys.db.is_audited();
         };
         if !is_right {

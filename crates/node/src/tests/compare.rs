@@ -612,6 +612,12 @@ fn a_long_list_is_scanned_without_a_break_and_then_left_alone() {
 }
 
 #[test]
+fn a_turn_ends_with_the_list_that_it_has_begun() {
+    let two_elements = format!("RPUSH k# {}", "v".repeat(1 << 20));
+    assert_eq!(Trio::heavy(&two_elements).scans(), [160]);
+}
+
+#[test]
 fn other_keyspaces_do_not_pay_for_it() {
     let mut trio = Trio::heavy("RPUSH k");
     trio.does(&["KEYSPACE CREATE other", "SET other:k v"]);

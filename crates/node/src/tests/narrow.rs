@@ -466,7 +466,7 @@ impl Cluster {
         self.join_crowd(n, 100..100 + clients, line);
     }
 
-    fn join_crowd(&mut self, n: usize, conns: core::ops::Range<u64>, line: &str) {
+    pub(super) fn join_crowd(&mut self, n: usize, conns: core::ops::Range<u64>, line: &str) {
         let host = &mut self.nodes[n].as_mut().unwrap().0;
         for conn in conns.map(ConnId) {
             let commands = vec![line.split(' ').map(str::as_bytes).collect()];
@@ -634,6 +634,19 @@ fn what_is_popped_is_not_dropped_for_having_waited_long() {
         assert!(cluster.link().bulk < 81 * 20_100, "{} bytes", cluster.link().bulk);
         assert_eq!(cluster.link().longest / RATE > 300, room == LITTLE);
     }
+}
+
+#[test]
+fn what_is_popped_beside_a_replica_that_lags_outlives_its_link() {
+    let mut cluster = Cluster::led_by_first(1, "memory", 8 << 20);
+    cluster.run(0, &format!("RPUSH k0:q {}", "v".repeat(20_000)));
+    cluster.leave_behind(1, 1_000);
+    cluster.pass(2_000);
+    cluster.ask(2, "LPOP k0:q");
+    cluster.pass(60);
+    *cluster.link() = Narrow::default();
+    cluster.pass(6_000);
+    assert!(cluster.heard[2].contains("$20000"), "{}", cluster.heard[2]);
 }
 
 /// Else the clients that have waited longest would meet their deadlines.
