@@ -18,7 +18,9 @@ const TOGETHER: u64 = 16;
 pub(crate) fn run() {
     println!("| idle group of three replicas | bytes a replica |\n| --- | --- |");
     for (what, keys) in [("declared, never written", 0), ("with one key of 20 bytes", 1)] {
-        println!("| {what} | {} |", idle(keys));
+        let bytes = idle(keys);
+        println!("| {what} | {bytes} |");
+        assert!(bytes < 8 << 10, "an idle replica must take less than 8 KiB");
     }
     println!(
         "\n| replicas | messages of the leader, an entry | bytes | of three |\n| --- | --- | --- | --- |"
@@ -29,6 +31,7 @@ pub(crate) fn run() {
         let each = |count: u64| count as f64 / ENTRIES as f64;
         let ratio = bytes as f64 / three as f64;
         println!("| {replicas} | {:.2} | {:.0} | {ratio:.2} |", each(messages), each(bytes));
+        assert!(2 * bytes <= (replicas - 1) * three, "no follower may cost more than one of two");
     }
 }
 

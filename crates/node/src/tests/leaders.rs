@@ -42,6 +42,9 @@ pub(super) struct Cluster {
     pub(super) last: Vec<u8>,
     /// How many messages of consensus were sent.
     pub(super) messages: usize,
+    /// How many packets of any kind, and how many writes all logs have synced.
+    pub(super) packets: usize,
+    pub(super) syncs: usize,
     /// What nodes have told their operators.
     pub(super) told: Vec<(usize, Output)>,
 }
@@ -75,6 +78,8 @@ impl Cluster {
             heard: vec![String::new(); size],
             last: Vec::new(),
             messages: 0,
+            packets: 0,
+            syncs: 0,
             told: Vec::new(),
         };
         (0..size).for_each(|n| cluster.start(n));
@@ -151,12 +156,14 @@ impl Cluster {
             if self.writes[n].as_ref().is_some_and(|(ends, _)| *ends <= self.now) {
                 let (_, batch) = self.writes[n].take().unwrap();
                 log.append(&batch).unwrap();
+                self.syncs += 1;
                 host.synced(log.sync().unwrap(), &mut actions);
             }
             host.turn(&mut || now, &mut actions);
             while let Some(action) = actions.pop_front() {
                 match action {
                     Action::Send { to, message } => {
+                        self.packets += 1;
                         self.messages +=
                             usize::from(matches!(message.content, Content::Raft { .. }));
                         self.mail.push_back((NodeId(n as u64 + 1), to, message));
