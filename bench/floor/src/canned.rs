@@ -1,5 +1,5 @@
 //! The upper bound of a client: a server that does nothing. It counts the GETs of a read by their `*`, and answers each
-//! with the same 256 bytes, one write for all.
+//! with the same 256 bytes, one write for all. While it has a client it never sleeps: to wake it would cost the client time.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -21,7 +21,8 @@ pub(crate) fn serve(port: u16) {
     watch(listener.as_raw_fd(), 0);
     let mut events = [libc::epoll_event { events: 0, u64: 0 }; 256];
     loop {
-        let ready = unsafe { libc::epoll_wait(epoll, events.as_mut_ptr(), 256, -1) };
+        let patience = if clients.iter().rev().any(Option::is_some) { 0 } else { -1 };
+        let ready = unsafe { libc::epoll_wait(epoll, events.as_mut_ptr(), 256, patience) };
         for place in events[..ready.max(0) as usize].iter().map(|event| event.u64 as usize) {
             let Some(client) = &mut clients[place] else {
                 let (client, _) = listener.accept().unwrap();
