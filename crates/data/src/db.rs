@@ -21,9 +21,9 @@ mod expiries;
 mod flushed;
 mod growth;
 mod patch;
-mod rehearsal;
 mod sizes;
 mod swelling;
+mod undo;
 
 pub use flushed::Flushed;
 pub use sizes::Burden;
@@ -85,8 +85,8 @@ pub struct Db {
     pub(crate) cleared_by: Option<u64>,
     /// What happens to keys, while somebody listens: no part of the state.
     pub(crate) heard: Option<Box<Heard>>,
-    /// What a rehearsal goes back to: no part of the state.
-    before: Option<Box<rehearsal::Before>>,
+    /// What a rehearsal or a savepoint goes back to: no part of the state.
+    before: Option<Box<undo::Before>>,
 }
 
 impl Default for Db {
@@ -408,12 +408,12 @@ impl Db {
         Some(old.expiry)
     }
 
-    /// Removes every key.
+    /// Removes every key. That cannot be taken back.
     pub fn clear(&mut self) {
-        if let Some(before) = &mut self.before {
-            before.spoilt = true;
+        if self.spoil_rehearsal() {
             return;
         }
+        self.release();
         self.table.clear();
         self.sum.clear();
         self.sizes = Sizes::new(self.misses());

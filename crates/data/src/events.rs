@@ -92,6 +92,13 @@ pub(crate) struct Heard {
     bytes: usize,
 }
 
+/// How much was heard at some moment between two commands.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Mark {
+    events: usize,
+    bytes: usize,
+}
+
 /// The events of one entry take no more bytes: a script may write under one long key again and again.
 const MOST: usize = 256 << 20;
 
@@ -107,6 +114,15 @@ impl Heard {
     /// All keys are gone. Redis does not tell of each, so the class is one that nobody can ask for.
     pub(crate) fn clear(&mut self) {
         self.say('*', FLUSHED, b"");
+    }
+
+    pub(crate) fn mark(&self) -> Mark {
+        Mark { events: self.events.len(), bytes: self.bytes }
+    }
+
+    pub(crate) fn forget_since(&mut self, mark: Mark) {
+        self.events.truncate(mark.events);
+        self.bytes = mark.bytes;
     }
 
     pub(crate) fn take(&mut self) -> Vec<Event> {

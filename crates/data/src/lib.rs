@@ -137,7 +137,7 @@ pub fn execute(db: &mut Db, cx: Context, args: &Args) -> Reply {
         }
         Run::Write(run) => {
             if let Some(refusal) = db.refusal(spec, args, cx.now_ms) {
-                return refusal;
+                return db.work().hinder(refusal);
             }
             let any_due = db.any_due(cx.now_ms);
             let mut writer = Writer::new(db, cx);

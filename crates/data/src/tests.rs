@@ -3,6 +3,7 @@
 mod answers;
 mod changes;
 mod disk;
+mod endings;
 mod flushed;
 mod loglog;
 mod parts;

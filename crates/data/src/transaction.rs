@@ -1,6 +1,9 @@
 //! The one reply to a transaction, which must fit a frame between nodes however much its commands have to say.
 //!
-//! Nothing is taken back, so nothing may be removed that the client will not see. From [`Edition::Eighth`] on
+//! From [`Edition::Ninth`] on, one that writes and meets this limit, or another that Redis lacks, is taken back whole
+//! (`docs/decisions/2027-01-03-savepoints.md`).
+//!
+//! Where no savepoint holds, nothing may be removed that the client will not see. From [`Edition::Eighth`] on
 //! (`docs/decisions/2027-01-03-transactions.md`):
 //! - Each command has the room that those before it have left. One that removes what it shows weighs that first, and
 //!   is refused (`commands::answer`); of any other the reply gives way to an error. The replies around it stand.
@@ -9,6 +12,7 @@
 
 use crate::commands::LONGEST_REPLY;
 use crate::spec::{Spec, command_keys, lookup};
+use crate::work::EARLIER_STAYS;
 use crate::{Context, Db};
 use alloc::collections::BTreeSet;
 use stdx::{Bytes, Edition, Mutant};
@@ -18,6 +22,8 @@ use wire::resp::{Args, Reply};
 pub(crate) const SHORT: usize = 512;
 /// It is set aside for so many of the commands to come. Only if more follow can the transaction end early.
 pub(crate) const SPARED: usize = 1 << 13;
+
+const TOO_LONG: &str = "the replies are too long together; ask for fewer elements";
 
 /// The replies to the commands of a transaction, so far.
 #[derive(Debug)]
@@ -35,9 +41,53 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// Has `run` execute the `commands`, and answers what the client hears; `Err` if they were taken back.
+    pub fn execute<'a>(
+        db: &mut Db,
+        commands: impl ExactSizeIterator<Item = (Context, &'a Args)> + Clone,
+        mut run: impl FnMut(&mut Db, Context, &Args) -> Reply,
+    ) -> Result<Reply, Reply> {
+        let is_saved = needs_savepoint(db, commands.clone().map(|(_, args)| args));
+        if is_saved {
+            db.save();
+        }
+        let mut all = Transaction::new(db, commands.len());
+        for (cx, args) in commands {
+            if !all.goes_on(db) {
+                if is_saved && db.roll_back() {
+                    return Err(taken_back(args, TOO_LONG));
+                }
+                break;
+            }
+            let cx = all.context(db, cx);
+            let reply = all.refusal(db, args).unwrap_or_else(|| run(db, cx, args));
+            if is_saved
+                && let Some(why) = all.hindrance(db, &reply)
+                && db.roll_back()
+            {
+                db.work().reply(&reply);
+                return Err(taken_back(args, why));
+            }
+            all.push(db, args, reply);
+        }
+        db.release();
+        Ok(all.reply())
+    }
+
+    /// Which of our limits the next command has met, if any.
+    fn hindrance<'r>(&self, db: &Db, reply: &'r Reply) -> Option<&'r str> {
+        let work = db.work();
+        let is_met = work.take_hindered() || work.withheld() > 0;
+        match reply {
+            Reply::Error(text) if is_met => Some(text),
+            _ => (is_met || reply.weight() > self.room()).then_some(TOO_LONG),
+        }
+    }
+
     /// Of so many commands, each to be [answered](Transaction::push) while it [goes on](Transaction::goes_on).
     pub fn new(db: &Db, commands: usize) -> Transaction {
         db.work().take_withheld(); // By what came before it in a pipeline.
+        db.work().take_hindered();
         Transaction {
             list: Vec::new(),
             bytes: Reply::Array(Vec::new()).weight(),
@@ -66,7 +116,7 @@ impl Transaction {
     }
 
     /// The answer to the next command, if it is not to be run.
-    pub fn refusal(&self, db: &Db, args: &Args) -> Option<Reply> {
+    fn refusal(&self, db: &Db, args: &Args) -> Option<Reply> {
         const TEXT: &str = "ERR not done: an earlier reply about the same key was too long";
         db.work().check().err().or_else(|| self.changes_unshown(db, args).then(|| Reply::err(TEXT)))
     }
@@ -108,6 +158,39 @@ impl Transaction {
             true => too_long(self.bytes, self.longest),
         }
     }
+}
+
+/// Whether commands that write might meet a limit. Many clients wrap each pipeline in a transaction, and behind a
+/// savepoint no value is changed where it stands. On disk none is anyway.
+fn needs_savepoint<'a>(db: &Db, mut commands: impl Iterator<Item = &'a Args> + Clone) -> bool {
+    db.edition() >= Edition::Ninth
+        && !db.planted().is(Mutant::HalveTransaction)
+        && (db.misses() || !commands.clone().all(is_modest))
+        && commands.any(|args| lookup(args.name()).is_some_and(Spec::is_write))
+}
+
+/// Whether it answers a number or a word, and adds about what its arguments are. Those of bits may do more, but a
+/// savepoint would copy the bitmap. **To change this list takes a new [`Edition`].**
+fn is_modest(args: &Args) -> bool {
+    lookup(args.name()).is_some_and(|spec| match spec.name {
+        "set" => !(3..args.len()).any(|at| args.is(at, "get")),
+        "setex" | "psetex" | "setnx" | "mset" | "incr" | "incrby" | "decr" | "decrby" => true,
+        "del" | "unlink" | "exists" | "expire" | "pexpire" | "expireat" | "pexpireat" => true,
+        "hset" | "hmset" | "hdel" | "hincrby" | "sadd" | "srem" | "zadd" | "zrem" => true,
+        "lpush" | "rpush" | "ltrim" | "xadd" | "xack" | "setbit" | "getbit" | "bitfield" => true,
+        _ => false,
+    })
+}
+
+/// Clients take `EXECABORT` to mean that nothing was done.
+fn taken_back(at: &Args, why: &str) -> Reply {
+    let name = lookup(at.name()).map_or("?", Spec::public_name).to_uppercase();
+    Reply::err(format!("EXECABORT Transaction taken back at {name}: {}", reason(why)))
+}
+
+/// An error as a part of another, which says for itself what stays and must be [`SHORT`].
+pub(crate) fn reason(error: &str) -> String {
+    error[..error.floor_char_boundary(SHORT - 100)].replace(EARLIER_STAYS, "")
 }
 
 /// Whether a consumer of a group was given a part of its backlog: the stream knows which, and keeps the rest for it.

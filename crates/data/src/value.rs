@@ -203,6 +203,18 @@ impl Remains {
         }
     }
 
+    /// `new` may have been made of a copy of `old`. What was copied is freed at once: steps would not keep up with a
+    /// transaction that changes a thousand leaves.
+    pub(crate) fn supersede(&mut self, old: Value, new: Option<&Value>) {
+        let mut own = Remains::default();
+        if own.add(old) {
+            new.into_iter().for_each(|new| own.make_room(new));
+            self.ones.append(own.ones);
+            self.twos.append(own.twos);
+            self.free();
+        }
+    }
+
     /// Drops what is small; true if it has kept the value instead.
     pub(crate) fn add(&mut self, value: Value) -> bool {
         let Value::Collection(collection) = value else { return false };

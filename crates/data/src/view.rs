@@ -163,6 +163,11 @@ impl<'a> Writer<'a> {
         Writer { db, cx }
     }
 
+    /// For a script's savepoint.
+    pub(crate) fn db(&mut self) -> &mut Db {
+        self.db
+    }
+
     /// The state as it is now.
     pub(crate) fn view(&self) -> View<'_> {
         View::new(self.db, self.cx)

@@ -33,12 +33,17 @@ const STEP: u64 = 32;
 /// Lua's libraries are built for each script.
 const SCRIPT: u64 = 1 << 17;
 
+/// How the refusal of a command ends for which its entry has done too much.
+pub(crate) const EARLIER_STAYS: &str = "; what was written before stays";
+
 /// Of the entry or read under way: no part of the state. Reads count too, hence the cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     done: Cell<u64>,
-    /// A command has not shown all that it was asked for, because that was too long.
-    is_withheld: Cell<bool>,
+    /// So many times a command has not shown all that it was asked for, because that was too long.
+    withheld: Cell<u32>,
+    /// A command or script has failed at one of our limits.
+    is_hindered: Cell<bool>,
     is_rehearsed: bool,
     edition: Edition,
 }
@@ -127,14 +132,30 @@ impl Work {
     #[cold]
     pub(crate) fn withhold(&self) {
         if self.edition >= Edition::Eighth {
-            self.is_withheld.set(true);
+            self.withheld.update(|times| times.saturating_add(1));
             self.add(if self.is_rehearsed { REHEARSED + 1 } else { 0 });
         }
     }
 
     /// Whether anything was [withheld](Work::withhold) since this was asked last.
     pub(crate) fn take_withheld(&self) -> bool {
-        self.is_withheld.take()
+        self.withheld.take() > 0
+    }
+
+    /// How many times, since then.
+    pub(crate) fn withheld(&self) -> u32 {
+        self.withheld.get()
+    }
+
+    /// A command or script fails with `error` at a limit that Redis lacks, or has far higher.
+    pub(crate) fn hinder<T>(&self, error: T) -> T {
+        self.is_hindered.set(true);
+        error
+    }
+
+    /// Whether one [has](Work::hinder), since this was asked last.
+    pub(crate) fn take_hindered(&self) -> bool {
+        self.is_hindered.take()
     }
 
     /// As [`crate::glob`]; false if that is too much.
@@ -158,8 +179,11 @@ impl Work {
 
     /// Refuses a command that has changed nothing so far, if no more may be done.
     pub fn check(&self) -> Result<(), Reply> {
-        const TEXT: &str =
-            "ERR too much work at once: this command was not done; what was written before stays";
-        if self.is_spent() { Err(Reply::err(TEXT)) } else { Ok(()) }
+        const TEXT: &str = "ERR too much work at once: this command was not done";
+        if self.is_spent() {
+            Err(self.hinder(Reply::err([TEXT, EARLIER_STAYS].concat())))
+        } else {
+            Ok(())
+        }
     }
 }

@@ -45,6 +45,7 @@
 //! | 25 | entries of the seventh; an operator sets a keyspace's time back |
 //! | 26 | on a crowded node, groups stay quiet while they are read |
 //! | 27 | entries of the eighth edition |
+//! | 28 | entries of the ninth |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -59,7 +60,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 27;
+pub const LEVEL: u16 = 28;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -71,7 +72,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         23 => Edition::Fifth,
         24 => Edition::Sixth,
         25 | 26 => Edition::Seventh,
-        _ => Edition::Eighth,
+        27 => Edition::Eighth,
+        _ => Edition::Ninth,
     }
 }
 

@@ -39,6 +39,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Sixth => 0x44,
         Edition::Seventh => 0x45,
         Edition::Eighth => 0x46,
+        Edition::Ninth => 0x47,
     }
 }
 

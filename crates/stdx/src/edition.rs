@@ -28,11 +28,13 @@ pub enum Edition {
     /// Level 27: the commands of a transaction share the room for its reply, and change no key that it could not show;
     /// a single value is weighed before it is taken.
     Eighth,
+    /// Level 28: a script or transaction that fails at one of our limits is taken back.
+    Ninth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 8] = [
+    pub const ALL: [Edition; 9] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -41,9 +43,10 @@ impl Edition {
         Edition::Sixth,
         Edition::Seventh,
         Edition::Eighth,
+        Edition::Ninth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Eighth;
+    pub const NEWEST: Edition = Edition::Ninth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

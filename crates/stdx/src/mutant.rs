@@ -511,6 +511,14 @@ pub enum Mutant {
     RoomForEach,
     /// data: a transaction changes a key that it could not show.
     ChangeUnshown,
+    /// data: a transaction that meets a limit is done in part.
+    HalveTransaction,
+    /// data: a script keeps what it has popped although its reply is too long.
+    KeepUnshown,
+    /// data: a rehearsal goes on from the writes of a script that was to be taken back.
+    BuildOnUndone,
+    /// data: who listens hears of writes that were taken back.
+    TellWhatIsUndone,
     /// leaderless, abd: a replica says what it holds of a key before that is durable.
     AnswerBeforeSync,
     /// explorer: states that differ only in what is in flight count as one.

@@ -34,11 +34,14 @@ rows! { Group::Bitmap, level 1;
 }
 
 /// A bit's place that a string may have.
-fn offset(text: &[u8], longest: usize) -> Result<usize, Reply> {
+fn offset(text: &[u8], db: &View<'_>) -> Result<usize, Reply> {
     let place = crate::number::integer(text).and_then(|place| usize::try_from(place).ok());
-    place
-        .filter(|place| place / 8 < longest)
-        .ok_or_else(|| Reply::err("ERR bit offset is not an integer or out of range"))
+    let refusal = || Reply::err("ERR bit offset is not an integer or out of range");
+    match place {
+        Some(place) if place / 8 < db.max_value() => Ok(place),
+        Some(place) if u32::try_from(place).is_ok() => Err(db.work().hinder(refusal())), // Redis takes it.
+        _ => Err(refusal()),
+    }
 }
 
 /// Behind its end a string has zeros.
@@ -48,7 +51,7 @@ fn byte_at(bytes: &[u8], at: usize) -> u8 {
 
 /// Bits that are as they were are not written: no WATCH breaks, and nobody is told.
 fn setbit(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
-    let at = offset(args.get(2), db.max_value())?;
+    let at = offset(args.get(2), &db.view())?;
     let on = match args.get(3) {
         b"0" => false,
         b"1" => true,
@@ -63,7 +66,7 @@ fn setbit(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
 }
 
 fn getbit(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    let at = offset(args.get(2), db.max_value())?;
+    let at = offset(args.get(2), db)?;
     let byte = db.string(args.get(1))?.and_then(|bytes| bytes.get(at / 8).copied()).unwrap_or(0);
     Ok(Reply::int(i64::from(byte >> (7 - at % 8) & 1)))
 }

@@ -28,7 +28,7 @@ fn keys(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let pattern = args.get(1);
     if db.misses() && db.stored() > KEYS_LIMIT {
         let text = format!("ERR KEYS of more than {KEYS_LIMIT} keys on disk: use SCAN");
-        return Err(Reply::err(text));
+        return Err(db.work().hinder(Reply::err(text)));
     }
     let (mut found, mut cursor) = (Vec::new(), 0);
     loop {

@@ -127,10 +127,10 @@ impl<'a> Sorter<'a> {
         let key = [&pattern[..star], element, behind].concat();
         if self.misses || !self.reach.covers(&[self.args.get(1)], &key, self.is_foreign) {
             let (key, name) = (String::from_utf8_lossy(&key), String::from_utf8_lossy(pattern));
-            return Err(Reply::err(format!(
+            return Err(self.work.hinder(Reply::err(format!(
                 "CROSSSLOT SORT by {name} looks at '{key}', which may be in another place: give it the same beginning \
                  up to ':' or the same {{tag}} as the sorted key; with TABLE disk there is no way"
-            )));
+            ))));
         }
         Ok((self.get)(&key).and_then(|entry| match (&entry.value, field) {
             (Value::String(bytes), None) => Some(&bytes[..]),

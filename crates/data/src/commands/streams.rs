@@ -131,7 +131,9 @@ fn xadd(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let most = db.max_value().saturating_add(super::LONGEST_REPLY / 2);
     if args.bytes_len() > most && db.view().edition() >= Edition::Seventh {
         // It could be neither answered nor restored.
-        return Err(Reply::err(format!("ERR an entry and its key have {most} bytes at most")));
+        return Err(db
+            .work()
+            .hinder(Reply::err(format!("ERR an entry and its key have {most} bytes at most"))));
     }
     let key = args.get(1);
     if added.only_old && db.collection::<Stream>(key)?.is_none() {

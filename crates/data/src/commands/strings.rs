@@ -122,8 +122,8 @@ fn incrbyfloat(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
 
 /// Refuses to make a string of `len` bytes if that is too long.
 fn fits(db: &Writer<'_>, len: Option<usize>) -> Result<usize, Reply> {
-    len.filter(|len| *len <= db.max_value())
-        .ok_or_else(|| Reply::err("ERR string exceeds maximum allowed size (proto-max-bulk-len)"))
+    const TEXT: &str = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+    len.filter(|len| *len <= db.max_value()).ok_or_else(|| db.work().hinder(Reply::err(TEXT)))
 }
 
 fn append(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {

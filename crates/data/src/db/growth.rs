@@ -5,7 +5,7 @@
 use super::Db;
 use crate::spec::Spec;
 use crate::value::Value;
-use crate::work::Work;
+use crate::work::{EARLIER_STAYS, Work};
 use std::collections::BTreeMap;
 use stdx::Edition;
 use wire::resp::{Args, Reply};
@@ -17,7 +17,7 @@ const ENOUGH: usize = 32 << 20;
 /// On disk a collection is read and written whole, which takes six times its size in memory.
 const MOST_ON_DISK: usize = 512 << 20;
 /// What a key takes beside its name and its value.
-const EACH: usize = 128;
+pub(super) const EACH: usize = 128;
 
 /// Of the entry that is being applied: no part of the state.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -49,7 +49,7 @@ impl Db {
     /// An entry or a read begins. It goes by the rules of `edition`.
     pub fn begin(&mut self, edition: Edition) {
         self.growth = Growth { edition, bytes: 0 };
-        self.work = Work::new(edition, self.before.is_some());
+        self.work = Work::new(edition, self.is_rehearsed());
         if self.unweighed.is_much() {
             self.weigh_patched();
         }
@@ -88,7 +88,7 @@ impl Db {
         let adds = || spec.has("denyoom") && !spec.has("blocking");
         if self.growth.exceeds(most) && adds() {
             return Some(Reply::err(format!(
-                "OOM more than {most} bytes were added at once; what was written before stays"
+                "OOM more than {most} bytes were added at once{EARLIER_STAYS}"
             )));
         }
         // XGROUP is also how pending entries are removed.

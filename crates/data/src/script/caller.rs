@@ -53,6 +53,13 @@ pub struct Caller<'a> {
     published: usize,
 }
 
+/// How much a [`Caller`] had noted at some moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Noted {
+    effects: usize,
+    published: usize,
+}
+
 impl fmt::Debug for Caller<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Caller({} effects, {:?})", self.effects.len(), self.budget)
@@ -132,6 +139,15 @@ impl<'a> Caller<'a> {
             self.spend(0, weight(args));
             self.effects.push((seed, args.clone()));
         }
+    }
+
+    pub(super) fn noted(&self) -> Noted {
+        Noted { effects: self.effects.len(), published: self.published }
+    }
+
+    pub(super) fn forget_since(&mut self, noted: Noted) {
+        self.effects.truncate(noted.effects);
+        self.published = noted.published;
     }
 
     /// PUBLISH from a script. It has reached nobody when the script hears of it: it leaves once it is committed.

@@ -75,11 +75,11 @@ pub(super) fn error(heap: &Heap, text: &str) -> Value {
     tagged(heap, "err", heap.string(text))
 }
 
-/// What a script returned, as its client sees it.
-pub(super) fn reply(value: &Value) -> Reply {
+/// What a script returned, as its client sees it; `Err` if it is too deep or too long.
+pub(super) fn reply(value: &Value) -> Result<Reply, Reply> {
     let mut left = WEIGHT;
     let deep = "ERR reached lua stack limit";
-    convert(value, 0, &mut left).unwrap_or_else(|| Reply::err(deep))
+    convert(value, 0, &mut left).ok_or_else(|| Reply::err(deep))
 }
 
 /// `None` if it is too deep or too long.

@@ -7,11 +7,12 @@
 //! command that it sends. Where values may have to be loaded first, only KEYS can be loaded, and only they may be
 //! touched.
 //!
-//! **Errors.** What a script has written before an error stays, as in Redis. So that it is the same everywhere, a
-//! script is limited by steps and bytes, never by time.
+//! **Errors.** What a script has written before an error of its own stays, as in Redis. So that it is the same
+//! everywhere, a script is limited by steps and bytes, never by time; one that a limit ends is taken back (`ending`).
 
 mod caller;
 mod convert;
+mod ending;
 mod library;
 mod redis;
 
@@ -149,11 +150,12 @@ fn run_for(
     };
     let reply = match done {
         Ok(value) => convert::reply(&value),
-        Err(Failure::Syntax(text)) => malformed(&text),
-        Err(Failure::Spent(what, line)) => Reply::err(format!(
-            "ERR script ended in line {line}: {what}; what it wrote before stays"
-        )),
-        Err(Failure::Error(value, line)) => failed(&value, Some((line, script, &header))),
+        Err(Failure::Syntax(text)) => Ok(malformed(&text)),
+        Err(Failure::Spent(what, line)) => {
+            let fate = if limits.edition < Edition::Ninth { ending::STAYS } else { "" };
+            Err(Reply::err(format!("ERR script ended in line {line}: {what}{fate}")))
+        }
+        Err(Failure::Error(value, line)) => Ok(failed(&value, Some((line, script, &header)))),
     };
     // Reading the text takes its time, too.
     let taken = steps - vm.steps() + script.len() as u64;

@@ -1,6 +1,7 @@
 //! The library `redis`.
 
 use super::convert::{error, value};
+use super::ending::Ending;
 use super::library::{Registry, named_length};
 use super::{Access, Budget, Caller, Reach, publishes};
 use crate::spec::{Group, Run, Spec, arity_ok, keys, lookup};
@@ -81,6 +82,7 @@ pub(super) struct Redis<'s, 'd, 'c> {
     /// See [`crate::Db::begin`].
     pub(super) edition: Edition,
     max_value: usize,
+    ending: Ending,
 }
 
 type Answer = Result<Reply, String>;
@@ -114,6 +116,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             passed: 0,
             edition,
             max_value,
+            ending: Ending::default(),
         }
     }
 
@@ -122,13 +125,20 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         self.registry.as_deref().filter(|registry| !registry.is_closed.get())
     }
 
-    /// What the client hears of a script that took so many steps.
-    pub(super) fn finish(self, reply: Reply, steps: u64) -> Reply {
+    /// What the client hears of a script that took so many steps, and has ended by itself or (`Err`) at a limit.
+    pub(super) fn finish(mut self, reply: Result<Reply, Reply>, steps: u64) -> Reply {
         self.access.work().script(steps);
-        if let Some(caller) = self.caller {
+        if let Some(caller) = &mut self.caller {
             caller.spend(steps, 0);
         }
-        if self.unready { Reply::Null } else { reply }
+        let reply = reply.unwrap_or_else(|error| self.hinder(error));
+        if self.unready { Reply::Null } else { self.ending.settle(self.access, self.caller, reply) }
+    }
+
+    /// An error that Redis would not have made.
+    fn hinder<T>(&mut self, error: T) -> T {
+        self.ending.is_hindered = true;
+        error
     }
 
     /// One command. An error of this kind is about the call, not from the command.
@@ -142,10 +152,10 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             return Err("ERR Wrong number of args calling Redis command from script".into());
         }
         if self.edition.is_strict() && args.iter().any(|word| word.len() > self.max_value) {
-            return Err(format!(
+            return Err(self.hinder(format!(
                 "ERR an argument is longer than max-value ({} bytes)",
                 self.max_value
-            ));
+            )));
         }
         if spec.group == Group::Stream && crate::may_wait(spec, args) {
             let name = String::from_utf8_lossy(args.name());
@@ -156,17 +166,23 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if let Some(caller) = &mut self.caller {
             caller.admit(spec, args)?;
         }
-        let publisher = self.caller.as_mut().filter(|_| publishes(args));
-        if (spec.is_write() || publisher.is_some()) && !self.writes {
-            return Err("ERR Write commands are not allowed from read-only scripts.".into());
+        let publishes = self.caller.is_some() && publishes(args);
+        if spec.is_write() || publishes {
+            if !self.writes {
+                return Err("ERR Write commands are not allowed from read-only scripts.".into());
+            }
+            self.ending.prepare(&mut self.access, self.caller.as_deref());
         }
-        if let Some(caller) = publisher {
-            return caller.publish(args);
-        }
-        if let Run::Gateway = spec.run {
-            return self.answer(spec, args);
-        }
-        self.may_touch(spec, args)?;
+        let answer = match (&mut self.caller, &spec.run) {
+            (Some(caller), _) if publishes => caller.publish(args),
+            (_, Run::Gateway) => self.answer(spec, args),
+            _ => self.may_touch(spec, args).and_then(|()| self.run(args)),
+        };
+        answer.map_err(|text| self.hinder(text))
+    }
+
+    /// A command on keys that are at hand.
+    fn run(&mut self, args: &Args) -> Answer {
         let seed = self.seed;
         if !self.planted.is(Mutant::ScriptDrawsOnce) {
             self.seed = Prng::new(seed).next_u64();
@@ -255,14 +271,26 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if self.access.work().is_spent() {
             return Err(Fault::Spent("the commands that it calls are too much work"));
         }
+        self.ending.is_hindered |= length(given) > super::LIMITS.bytes;
+        self.access.work().take_hindered(); // By what came before the script.
+        let withheld = self.access.work().withheld();
         let answer = command(given).map_err(String::from).and_then(|args| self.execute(&args));
         let budget = self.caller.as_ref().and_then(|caller| caller.budget);
-        answer.iter().for_each(|reply| self.access.work().reply(reply));
+        let work = self.access.work();
+        let is_cut = work.withheld() > withheld && self.edition >= Edition::Ninth;
+        if let Ok(reply) = &answer {
+            self.ending.is_hindered |= is_cut || work.take_hindered();
+            work.reply(reply);
+        }
         match answer {
             _ if self.unready => Err(Fault::Spent("what it read is being made ready")),
             _ if budget.is_some_and(Budget::is_spent) => Err(Fault::Spent("it is not rehearsed")),
             // Its parts may be one value, shared; the script would get a copy of each.
             Ok(reply) if reply.weight() > super::LIMITS.bytes => {
+                Err(Fault::Spent("a reply is too long for it"))
+            }
+            // It would take a part of a stream for all of it, and might trim the rest.
+            Ok(reply) if is_cut && self.writes && !reply.is_error() => {
                 Err(Fault::Spent("a reply is too long for it"))
             }
             Ok(reply) => Ok(value(heap, reply, self.resp3)),

@@ -39,7 +39,7 @@ impl Far {
         }
     }
 
-    fn prepare(&mut self, needs: &Needs, now_ms: u64) {
+    pub(super) fn prepare(&mut self, needs: &Needs, now_ms: u64) {
         for _ in 0..1_000 {
             if self.db.prepare(needs.clone(), now_ms, &mut Vec::new).is_ok() {
                 return;
@@ -54,13 +54,13 @@ impl Far {
         panic!("{needs:?} is never there");
     }
 
-    fn needs(&self, cx: Context, command: &Args) -> Needs {
+    pub(super) fn needs(&self, cx: Context, command: &Args) -> Needs {
         let mut needs = Needs::default();
         self.db.needs(command, cx.seed, &mut needs);
         needs
     }
 
-    fn over(&mut self, prng: &mut Prng) {
+    pub(super) fn over(&mut self, prng: &mut Prng) {
         for _ in 0..prng.below(3) {
             self.hear();
         }
@@ -68,7 +68,7 @@ impl Far {
     }
 
     /// All of it, by way of a snapshot.
-    fn whole(&mut self) -> Db {
+    pub(super) fn whole(&mut self) -> Db {
         self.db.freeze();
         let mut whole = Db::new(1 << 20);
         whole.set_removals(self.db.removals().to_vec()).unwrap();

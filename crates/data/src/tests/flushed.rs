@@ -78,3 +78,19 @@ fn a_state_that_is_dissolved_gives_up_all_it_holds() {
     run(&mut db, "SET later v");
     assert_eq!(pieces(db.dissolve()), 2 * KEYS + 1);
 }
+
+#[test]
+fn what_a_savepoint_has_copied_goes_at_once_and_what_was_deleted_in_steps() {
+    let mut db = Db::default();
+    (0..60_000).for_each(|i| run(&mut db, &format!("HSET h f{i} v")));
+    for end in [|db: &mut Db| assert!(db.roll_back()), Db::release] {
+        db.save();
+        (0..5_000).for_each(|i| run(&mut db, &format!("HSET h f{i} w")));
+        end(&mut db);
+        assert_eq!(pieces(db.take_remains()), 0);
+    }
+    db.save();
+    ["DEL h", "HSET h f v"].iter().for_each(|line| run(&mut db, line));
+    db.release();
+    assert!(pieces(db.take_remains()) > 500);
+}

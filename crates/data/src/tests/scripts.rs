@@ -6,7 +6,7 @@ use stdx::{Edition, Mutant, Planted, Prng};
 use wire::resp::{Args, Reply, Version};
 
 /// Calls the commands in ARGV, each behind the number of its words.
-const CALLS: &str = "local out, at = {}, 1 \
+pub(super) const CALLS: &str = "local out, at = {}, 1 \
     while at <= #ARGV do \
         local words = tonumber(ARGV[at]) \
         out[#out + 1] = redis.pcall(unpack(ARGV, at + 1, at + words)) \

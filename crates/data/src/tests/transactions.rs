@@ -30,16 +30,8 @@ fn commands(lines: &str) -> impl Iterator<Item = Args> {
 /// As a node runs it.
 fn exec(db: &mut Db, edition: Edition, commands: &[Args]) -> Reply {
     db.begin(edition);
-    let mut all = Transaction::new(db, commands.len());
-    for args in commands {
-        if !all.goes_on(db) {
-            break;
-        }
-        let cx = all.context(db, at(5, 5));
-        let reply = all.refusal(db, args).unwrap_or_else(|| execute(db, cx, args));
-        all.push(db, args, reply);
-    }
-    all.reply()
+    let commands = commands.iter().map(|args| (at(5, 5), args));
+    Transaction::execute(db, commands, execute).unwrap_or_else(|it| it)
 }
 
 fn filled() -> Db {
@@ -226,16 +218,105 @@ fn what_is_withheld_voids_a_rehearsal() {
 
 #[test]
 fn what_was_withheld_before_a_transaction_is_not_held_against_it() {
-    let (mut db, get) = (filled(), args("GET v"));
-    db.begin(Edition::Eighth);
-    db.work().withhold();
-    let mut all = Transaction::new(&db, 2);
-    all.push(&db, &get, Reply::Null);
-    assert_eq!(all.refusal(&db, &args("DEL v")), None);
+    for edition in [Edition::Eighth, Edition::Ninth] {
+        let (mut db, both) = (filled(), [args("GET v"), args("DEL v")]);
+        db.begin(edition);
+        db.work().withhold();
+        db.work().hinder(());
+        let reply = Transaction::execute(&mut db, both.iter().map(|it| (at(5, 5), it)), execute);
+        assert!(matches!(reply, Ok(Reply::Array(it)) if it[1] == Reply::Int(1)));
+    }
 }
 
 #[test]
 fn what_was_too_much_to_copy_is_not_deleted() {
     let copies = format!("HMGET h{}; DEL h", " 0".repeat(100_000));
     assert!(!loses(&filled(), Edition::Eighth, &commands(&copies).collect::<Vec<_>>()));
+}
+
+/// What the rules without a savepoint do in part.
+const HALVED: &str = "SMEMBERS s; SUNIONSTORE s s new; DEL new, HGETALL h; HINCRBY h a -1; INCR b, \
+    XREADGROUP GROUP g c STREAMS x >; XTRIM x MAXLEN 0, LRANGE l 0 -1; EVAL redis.call('del','l') 1 m, \
+    EVAL return(redis.call('lpop','l',1)[1]:rep(2)) 1 l, SET n 1; LPOP v; SADD new y, \
+    EVAL redis.call('xread','streams','x',0);redis.call('del','x') 1 x";
+
+/// How many transactions are neither as on a twin with room for all, nor without a trace; and how many are that.
+fn halved(planted: Planted) -> (usize, usize) {
+    let (mut before, mut prng, mut counts) = (filled(), Prng::new(1), (0, 0));
+    before.plant(planted);
+    let lines: Vec<&str> = TAKERS.split(", ").chain(HALVED.split(", ")).collect();
+    for _ in 0..400 {
+        let some: Vec<&str> = (0..prng.range(1, 4)).map(|_| *prng.pick(&lines)).collect();
+        let all = cramped(prng.index(6 * PRECIOUS), commands(&some.join("; ")));
+        let (mut db, mut roomy) = (before.clone(), before.clone());
+        roomy.set_max_value(2 * MAX_VALUE);
+        let reply = exec(&mut db, Edition::Ninth, &all);
+        if is_error(&reply, "EXECABORT Transaction taken back at ") && db.sum() == before.sum() {
+            counts.1 += 1;
+        } else if (exec(&mut roomy, Edition::Eighth, &all), roomy.sum()) != (reply, db.sum()) {
+            counts.0 += 1;
+        }
+        db.check_all();
+    }
+    counts
+}
+
+#[test]
+fn it_is_done_as_if_there_were_no_limit_or_not_at_all() {
+    assert!(matches!(halved(Planted::NONE), (0, 100..300)));
+    assert!(halved(Planted::one(Mutant::HalveTransaction)).0 > 100);
+}
+
+#[test]
+fn each_limit_takes_a_transaction_back() {
+    let many =
+        |line: &str, times| (0..times).map(|n| format!("{line}{n}")).collect::<Vec<_>>().join("; ");
+    for (lines, why) in [
+        (many("COPY ballast ", 300), "COPY: OOM"),
+        ("RPUSH l 1; SORT_NEAR l BY other:* STORE d".into(), "SORT: CROSSSLOT"),
+        ("APPEND ballast x".into(), "APPEND: ERR string exceeds"),
+        ("EVAL_RO return('x'):rep(1e12) 0".into(), "too much memory"),
+        ("EVAL redis.call('del','v');return('x'):rep(1e12) 0".into(), "too much memory"),
+        (["GETRANGE v 0 499"; 70_000].join("; "), "too long together"),
+        (["SET ballast x NX GET"; 40].join("; "), "SET: ERR the reply"),
+    ] {
+        let (mut db, all) = (filled(), commands(&format!("DEL l; {lines}")).collect::<Vec<_>>());
+        let Reply::Error(text) = exec(&mut db, Edition::Ninth, &all) else { panic!("{why}") };
+        assert!(
+            text.starts_with("EXECABORT") && text.contains(why) && !text.contains("stays"),
+            "{text}"
+        );
+        assert_eq!(db.sum(), filled().sum(), "{why}");
+    }
+}
+
+#[test]
+fn behind_a_flush_each_reply_says_what_was_done() {
+    let lines = "EVAL redis.call('flushdb');return('x'):rep(1e12) 0; SET a 1; \
+        EVAL redis.call('del','a');return('x'):rep(1e12) 0; RPUSH q job; \
+        EVAL return(redis.call('lpop','q'):rep(999)) 1 q; DEL q";
+    let mut db = filled();
+    let Reply::Array(said) = exec(&mut db, Edition::Ninth, &cramped(0, commands(lines))) else {
+        panic!()
+    };
+    let said = format!("{:?}", &said[said.len() - 6..]);
+    assert_eq!(["stays", "taken back", "not done"].map(|it| said.matches(it).count()), [1, 2, 1]);
+    assert_eq!(db.len(), 2);
+}
+
+#[test]
+fn a_bitmap_is_not_copied_for_a_few_bits() {
+    let mut db = filled();
+    let place = |db: &Db| db.entry(b"ballast").unwrap().string().unwrap().as_ptr();
+    let (before, all) = (place(&db), [args("SETBIT ballast 7 1"), args("INCR n")]);
+    exec(&mut db, Edition::Ninth, &all);
+    assert_eq!(place(&db), before);
+}
+
+#[test]
+fn errors_that_redis_has_too_take_nothing_back() {
+    let lines = "GETDEL v; LPOP s; SETBIT b 4294967296 1; EVAL return{err='OOM'} 0; DEL l";
+    let all: Vec<Args> = commands(lines).collect();
+    let [now, before] = [Edition::Ninth, Edition::Eighth].map(|it| exec(&mut filled(), it, &all));
+    assert_eq!(now, before);
 }

@@ -47,36 +47,26 @@ impl Item {
         self.watches().iter().all(|(key, modified)| db.modified(key, cx.now_ms) == *modified)
     }
 
+    /// `Err` if it was taken back.
     fn execute(
         &self,
         db: &mut Db,
         cx: Context,
         mut run: impl FnMut(&mut Db, Context, &Args) -> Reply,
-    ) -> Reply {
-        match self {
+    ) -> Result<Reply, Reply> {
+        Ok(match self {
             Item::Command(args) => run(db, cx, args),
             Item::Index => Reply::int(cx.index),
             Item::Caller(_) => Reply::Null,
             Item::Exec { .. } if !self.watches_hold(db, cx) => Reply::NullArray,
-            Item::Exec { commands, .. } => {
-                let mut all = Transaction::new(db, commands.len());
-                for (cx, args) in seeded(cx, commands) {
-                    if !all.goes_on(db) {
-                        break;
-                    }
-                    let cx = all.context(db, cx);
-                    let reply = all.refusal(db, args).unwrap_or_else(|| run(db, cx, args));
-                    all.push(db, args, reply);
-                }
-                all.reply()
-            }
+            Item::Exec { commands, .. } => Transaction::execute(db, seeded(cx, commands), run)?,
             Item::Effects { commands, seeds, reply } => {
                 for (args, seed) in commands.iter().zip(seeds).filter(|(it, _)| !publishes(it)) {
                     run(db, Context { seed: *seed, ..cx }, args);
                 }
                 Reply::clone(reply)
             }
-        }
+        })
     }
 
     fn read(
@@ -108,7 +98,7 @@ impl Item {
 }
 
 /// Each with a seed of its own, which follows from the one before.
-fn seeded<T>(mut cx: Context, all: &[T]) -> impl Iterator<Item = (Context, &T)> {
+fn seeded<T>(mut cx: Context, all: &[T]) -> impl ExactSizeIterator<Item = (Context, &T)> + Clone {
     all.iter().map(move |one| {
         let own = cx;
         cx.seed = Prng::new(cx.seed).next_u64();
@@ -158,7 +148,7 @@ impl Keys {
                 replies.push(out_of_memory(item));
                 continue;
             }
-            replies.push(item.execute(&mut self.db, cx, data::execute));
+            replies.push(item.execute(&mut self.db, cx, data::execute).unwrap_or_else(|it| it));
             if !self.waiters.is_empty() {
                 item.commands().for_each(|args| self.serve(cx, args));
             }
@@ -188,11 +178,12 @@ impl Keys {
                 break;
             }
             let reply = match full && item.may_add() {
-                true => out_of_memory(item),
+                true => Ok(out_of_memory(item)),
                 false => {
                     item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args))
                 }
             };
+            let reply = reply.inspect_err(|_| caller.effects.clear()).unwrap_or_else(|it| it);
             caller.spend(0, reply.weight());
             let effects = core::mem::take(&mut caller.effects);
             if let Some(stage) = &mut stage {

@@ -133,6 +133,7 @@ fn each_level_writes_the_edition_that_its_nodes_read() {
         (25, 0x45),
         (26, 0x45),
         (27, 0x46),
+        (28, 0x47),
     ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };

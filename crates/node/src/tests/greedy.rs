@@ -79,9 +79,9 @@ fn replies_that_repeat_a_value_are_refused_before_they_are_made() {
     ]
     .concat();
     let said = trio.run(0, 1, &exec);
-    assert_eq!(said.matches("-ERR done, but the reply has 1048584 bytes").count(), 8);
-    assert_eq!(trio.run(0, 2, &["EXISTS to", "EXISTS done"]), ":0 :1");
-    assert!(trio.run(0, 2, &["CONFIG GET slowlog-max-len"]).ends_with(" 7"));
+    assert!(said.contains("-EXECABORT Transaction taken back at LINDEX: the replies are too long"));
+    assert_eq!(trio.run(0, 2, &["EXISTS to", "EXISTS done"]), ":0 :0");
+    assert!(trio.run(0, 2, &["CONFIG GET slowlog-max-len"]).ends_with(" 128"));
 }
 
 /// With a script it is rehearsed, where the pop is refused; as an effect it would have all the room, and be done.
@@ -91,21 +91,35 @@ fn a_transaction_removes_nothing_that_it_cannot_show() {
     let push = format!("RPUSH l {}", "v".repeat(1 << 20));
     (0..34).for_each(|_| _ = trio.run(0, 1, &[&push]));
     let said = trio.run(0, 1, &["MULTI", "LRANGE l 0 -1", "DEL l", "INCR n", "EXEC"]);
-    assert!(said.ends_with("about the same key was too long :1"), "{said:.400}");
+    assert!(said.contains("-EXECABORT Transaction taken back at LRANGE"), "{said:.400}");
     let behind = ["EXISTS n"; 3_000];
     let exec = [&["MULTI", "EVAL return(1) 0", "LPOP l 32"][..], &behind, &["EXEC"]].concat();
-    assert!(trio.run(0, 1, &exec).contains(":1 -ERR the reply would have more than"));
-    assert_eq!(trio.run(1, 1, &["LLEN l"]), ":34");
+    assert!(trio.run(0, 1, &exec).contains("back at LPOP: ERR the reply would have more than"));
+    assert_eq!(trio.run(1, 1, &["LLEN l", "EXISTS n"]), ":34 :0");
 }
 
 #[test]
-fn a_transaction_ends_when_not_even_its_refusals_fit() {
+fn a_script_that_is_ended_takes_no_job_and_wakes_nobody() {
+    for mut trio in [Trio::with(64 << 20, plain), far()] {
+        trio.run(0, 1, &["RPUSH q job"]);
+        trio.commands(1, 2, &["BLPOP busy 0"]);
+        trio.turns(100);
+        let script = "EVAL redis.call('rpoplpush','q','busy');return('x'):rep(1e12) 2 q busy";
+        let said = trio.run(2, 1, &[script, "LLEN q"]);
+        assert!(said.ends_with("too much memory; what it wrote was taken back :1"), "{said}");
+        assert_eq!(trio.run(0, 1, &["RPUSH busy next", "LLEN busy"]), ":1 :0");
+    }
+}
+
+#[test]
+fn a_transaction_that_has_flushed_ends_when_not_even_its_refusals_fit() {
     let mut trio = Trio::with(64 << 20, plain);
-    trio.run(0, 1, &["SETRANGE k 1000000 x", "LLEN waits-for-the-newest-level"]);
+    trio.run(0, 1, &["LLEN waits-for-the-newest-level"]);
     let gets = [&["GET k"; 30][..], &["GETRANGE k 0 400"; 20_000]].concat();
-    let exec = [&["MULTI", "SET a 1"][..], &gets, &["SET b 1", "PING", "EXEC"]].concat();
+    let first = ["MULTI", "FLUSHDB", "SETRANGE k 1000000 x", "SET a 1"];
+    let exec = [&first[..], &gets, &["SET b 1", "PING", "EXEC"]].concat();
     let said = trio.run(0, 1, &exec);
-    assert!(said.contains(" *20033 +OK "), "each command has its reply");
+    assert!(said.contains(" *20035 +OK "), "each command has its reply");
     assert!(said.ends_with("-ERR not done: the replies are too long +PONG"));
     assert_eq!(trio.run(0, 2, &["EXISTS a", "EXISTS b"]), ":1 :0");
 }

@@ -64,7 +64,7 @@ fn a_script_stays_in_its_partition() {
         assert_eq!(trio.run(1, 1, &[&format!("EXISTS {key}")]), ":0");
     }
     let exec = ["MULTI", &set("orders:{b}x", "orders:{a}y"), "EXEC"];
-    assert!(trio.run(1, 1, &exec).contains("-CROSSSLOT script touches"));
+    assert!(trio.run(1, 1, &exec).contains("taken back at EVAL: CROSSSLOT script touches"));
     let several = trio.run(
         1,
         1,

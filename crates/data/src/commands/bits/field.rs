@@ -47,7 +47,7 @@ impl Draft<'_> {
 }
 
 impl Field {
-    fn parse(args: &Args, i: usize, longest: usize) -> Result<Field, Reply> {
+    fn parse(args: &Args, i: usize, db: &View<'_>) -> Result<Field, Reply> {
         let invalid = || {
             Reply::err(
                 "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
@@ -62,10 +62,10 @@ impl Field {
         let bits = crate::number::integer(width).and_then(|bits| usize::try_from(bits).ok());
         let bits = bits.filter(|bits| (1..=most).contains(bits)).ok_or_else(invalid)?;
         let at = match args.get(i + 1) {
-            [b'#', number @ ..] => offset(number, longest)?.saturating_mul(bits),
-            place => offset(place, longest)?,
+            [b'#', number @ ..] => offset(number, db)?.saturating_mul(bits),
+            place => offset(place, db)?,
         };
-        offset(at.to_string().as_bytes(), longest)?;
+        offset(at.to_string().as_bytes(), db)?;
         Ok(Field { signed, bits, at })
     }
 
@@ -122,7 +122,7 @@ impl Field {
 
 type Step = (Field, Operation, Overflow);
 
-fn parse(args: &Args, longest: usize, only_get: bool) -> Result<Vec<Step>, Reply> {
+fn parse(args: &Args, db: &View<'_>, only_get: bool) -> Result<Vec<Step>, Reply> {
     let (mut steps, mut overflow, mut i) = (Vec::new(), Overflow::Wrap, 2);
     while i < args.len() {
         let left = args.len() - i - 1;
@@ -142,7 +142,7 @@ fn parse(args: &Args, longest: usize, only_get: bool) -> Result<Vec<Step>, Reply
             () if args.is(i, "incrby") && left >= 3 => (Operation::Add(0), 4),
             () => return Err(syntax()),
         };
-        let field = Field::parse(args, i + 1, longest)?;
+        let field = Field::parse(args, i + 1, db)?;
         let operation = match operation {
             Operation::Get => Operation::Get,
             Operation::Set(_) => Operation::Set(integer(args, i + 3)?),
@@ -174,7 +174,7 @@ fn run(draft: &mut Draft<'_>, (field, operation, overflow): Step) -> Reply {
 }
 
 pub(super) fn bitfield(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
-    let steps = parse(args, db.max_value(), false)?;
+    let steps = parse(args, &db.view(), false)?;
     let writes = steps.iter().filter(|(_, operation, _)| !matches!(operation, Operation::Get));
     let len = writes.map(|(field, ..)| (field.at + field.bits).div_ceil(8)).max();
     fits(&db.view(), steps.len() * Reply::Null.weight())?;
@@ -193,7 +193,7 @@ pub(super) fn bitfield(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply>
 }
 
 pub(super) fn bitfield_ro(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
-    let steps = parse(args, db.max_value(), true)?;
+    let steps = parse(args, db, true)?;
     let draft = Draft::of(db.string(args.get(1))?.map_or(&[], |bytes| bytes));
     Ok(Reply::Array(steps.into_iter().map(|(field, ..)| number(field.read(&draft))).collect()))
 }

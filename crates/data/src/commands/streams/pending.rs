@@ -131,9 +131,8 @@ impl Claim<'_> {
     fn admit(&self, db: &Writer<'_>, ids: &[Id]) -> Result<(), Reply> {
         let room = db.room_for_pending(self.group, self.consumer);
         if ids.len() > room {
-            return Err(Reply::err(format!(
-                "OOM no more than {room} entries can be claimed at once"
-            )));
+            let text = format!("OOM no more than {room} entries can be claimed at once");
+            return Err(db.work().hinder(Reply::err(text)));
         }
         seldom("an entry", ids.iter())
     }

@@ -19,12 +19,17 @@ impl<const W: usize> Scrap<W> {
         self.0.push(tree.root.node);
     }
 
+    pub(crate) fn append(&mut self, other: Scrap<W>) {
+        self.0.extend(other.0);
+    }
+
     /// Frees a node; false if there is none.
     pub(crate) fn free(&mut self) -> bool {
         let Some(node) = self.0.pop() else { return false };
         // What a snapshot still shares, it frees.
         if let Ok(Node::Inner(children)) = Rc::try_unwrap(node) {
-            self.0.extend(children.into_iter().map(|child| child.node));
+            let nodes = children.into_iter().map(|child| child.node);
+            self.0.extend(nodes.filter(|node| Rc::strong_count(node) == 1));
         }
         true
     }

@@ -6,6 +6,9 @@ use data::Db;
 use stdx::{Edition, NodeId, Planted, Prng, WallClock};
 use wire::resp::{Args, Reply};
 
+/// Needs too much memory, at once.
+const BURST: &str = "return ('x'):rep(1e12)";
+
 fn machine() -> Machine {
     Machine::keyspace(Db::default(), Planted::NONE)
 }
@@ -67,6 +70,9 @@ fn command(prng: &mut Prng) -> Args {
         "redis.call('publish','c',redis.call('dbsize')) return redis.call('keys','*')",
         "redis.call('flushdb') return redis.call('dbsize')",
     ];
+    if prng.chance(1, 40) {
+        return eval(&format!("pcall(function() {} end) {BURST}", prng.pick(&SCRIPTS)));
+    }
     let of = if prng.chance(1, 10) { 8 } else { 7 };
     let which = prng.index(of);
     if prng.chance(1, 2) { eval(SCRIPTS[which]) } else { PLAIN[which].split(' ').collect() }
@@ -130,6 +136,29 @@ fn what_is_too_much_to_rehearse_goes_as_text_and_ends_the_round() {
     }
 }
 
+#[test]
+fn no_script_is_rehearsed_on_what_another_has_taken_back() {
+    for (planted, seen) in [(Planted::NONE, 0), (Planted::one(Mutant::BuildOnUndone), 1)] {
+        let both = [&format!("redis.call('incr','n') {BURST}"), "return redis.call('exists','n')"];
+        let asked = body(1, batch(both.map(|it| Item::Command(eval(it))).into()));
+        let mut leader = machine();
+        leader.keys_mut().unwrap().db.plant(planted);
+        let (_, logged) = round(&mut leader, &mut [asked].into(), 1).remove(0);
+        let Outcome::Done(replies) = leader.apply(1, &logged) else { panic!("not done") };
+        assert_eq!(replies[2], Reply::Int(seen));
+    }
+}
+
+#[test]
+fn a_transaction_that_is_taken_back_publishes_nothing() {
+    let commands = vec![eval("redis.call('publish','c','m')"), eval(BURST)];
+    let asked = body(1, batch(vec![Item::Exec { watches: Vec::new(), commands }]));
+    let mut leader = machine();
+    let (_, logged) = round(&mut leader, &mut [asked].into(), 1).remove(0);
+    leader.apply(1, &logged);
+    assert!(leader.take_published().is_empty());
+}
+
 /// An entry that no replica could read would end the group.
 #[test]
 fn the_deepest_reply_can_be_read_from_the_log() {
@@ -137,7 +166,7 @@ fn the_deepest_reply_can_be_read_from_the_log() {
         let commands = vec![eval(&format!("local t=1 for i=1,{depth} do t={{t}} end return t"))];
         let asked = body(1, batch(vec![Item::Exec { watches: Vec::new(), commands }]));
         let round = round(&mut machine(), &mut [asked].into(), 1);
-        assert!(!round[0].1.body.operation.has_scripts());
+        assert_eq!(round[0].1.body.operation.has_scripts(), depth > 12, "else it is taken back");
     }
 }
 
@@ -149,7 +178,7 @@ fn an_entry_adds_only_so_much() {
     let script = "for i=1,50 do redis.pcall('copy','k',i) end";
     for (items, keys) in [
         (copies.iter().cloned().map(Item::Command).collect(), 5),
-        (vec![Item::Exec { watches: Vec::new(), commands: copies }], 35),
+        (vec![Item::Exec { watches: Vec::new(), commands: copies }], 1),
         (vec![Item::Command(eval(script)), Item::Command(words("DEL k"))], 35),
     ] {
         let items = [vec![Item::Command(words("SETRANGE k 8000000 x"))], items].concat();
@@ -184,32 +213,35 @@ fn costly(items: Vec<Item>) -> (Vec<Reply>, Vec<Reply>) {
 fn a_pipeline_of_scripts_that_never_end_takes_an_entry_for_each() {
     let (replies, n) =
         costly(vec![Item::Command(eval("redis.call('incr','n') while 1 do end")); 3]);
-    assert_eq!((replies.len(), n), (2, vec![Reply::Int(1)]));
+    assert_eq!((replies.len(), n), (2, vec![Reply::Int(0)]));
 }
 
 #[test]
 fn a_script_ends_when_what_it_calls_is_too_much_work() {
-    let script = "local p = '*[x]'..('p'):rep(2^17) \
-        while 1 do redis.call('incr','n') redis.pcall('keys',p) end";
-    let (replies, n) = costly(vec![Item::Command(eval(script))]);
-    assert!(matches!(&replies[1], Reply::Error(it) if it.contains("too much work")), "{replies:?}");
-    assert_eq!(n, [Reply::Int(16)]);
+    let calls = "\nredis.call('incr','n') redis.pcall('keys',p)".repeat(20);
+    let script = format!("local p = '*[x]'..('p'):rep(2^17) {calls}");
+    let (replies, n) = costly(vec![Item::Command(eval(&script))]);
+    let after_sixteen = "line 18: the commands that it calls are too much work";
+    assert!(matches!(&replies[1], Reply::Error(it) if it.contains(after_sixteen)), "{replies:?}");
+    assert_eq!(n, [Reply::Int(0)]);
 }
 
 #[test]
 fn a_transaction_says_where_it_was_too_much_work() {
-    let exec = |read: &str, times| {
-        let lines = ["INCR n", read].repeat(times);
+    let exec = |first: &[&str], read: &str, times| {
+        let lines = [first, &["INCR n", read].repeat(times)].concat();
         let commands = lines.iter().map(|it| it.split(' ').collect()).collect();
         costly(vec![Item::Exec { watches: Vec::new(), commands }])
     };
-    let (replies, n) = exec(&format!("KEYS *[x]{}", "p".repeat(1 << 17)), 20);
+    let (replies, n) = exec(&[], &format!("KEYS *[x]{}", "p".repeat(1 << 17)), 20);
+    assert!(
+        matches!(&replies[0], Reply::Error(it) if it.contains("back at KEYS: ERR too much work"))
+    );
+    assert_eq!(n, [Reply::Int(0)]);
+    // A flush is not taken back.
+    let (replies, n) = exec(&["FLUSHDB", "SETRANGE long 8388607 x"], "GET long", 5_000);
     let [Reply::Array(each)] = &replies[..] else { panic!("{replies:?}") };
-    assert_eq!((&each[30], &n[0]), (&Reply::Int(16), &Reply::Int(16)));
-    assert!(each[31..].iter().all(Reply::is_error));
-    let (replies, n) = exec("GET long", 5_000);
-    let [Reply::Array(each)] = &replies[..] else { panic!("{replies:?}") };
-    assert_eq!((&each[8_190], &n[0]), (&Reply::Int(4_096), &Reply::Int(4_096)));
+    assert_eq!((&each[8_190], &n[0]), (&Reply::Int(4_095), &Reply::Int(4_095)));
     assert!(each[8_191..].iter().all(Reply::is_error));
 }
 
@@ -220,7 +252,7 @@ fn a_write_that_was_too_much_work_is_no_effect() {
     let merge = ["PFMERGE", "n"].into_iter().chain(["p"; 9_000]).collect();
     let commands = vec![eval("redis.call('pfadd','p')"), keys, merge];
     let (replies, n) = costly(vec![Item::Exec { watches: Vec::new(), commands }]);
-    assert!(matches!(&replies[1], Reply::Array(it) if !it[1].is_error() && it[2].is_error()));
+    assert!(matches!(&replies[1], Reply::Error(it) if it.contains("taken back at PFMERGE")));
     assert_eq!(n, [Reply::Int(0)]);
 }
 
