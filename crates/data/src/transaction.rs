@@ -169,7 +169,7 @@ fn needs_savepoint<'a>(db: &Db, mut commands: impl Iterator<Item = &'a Args> + C
         && commands.any(|args| lookup(args.name()).is_some_and(Spec::is_write))
 }
 
-/// Whether it answers a number or a word, and adds about what its arguments are. Those of bits may do more, but a
+/// Whether it answers numbers or a word, and adds about what its arguments are. Those of bits may do more, but a
 /// savepoint would copy the bitmap. **To change this list takes a new [`Edition`].**
 fn is_modest(args: &Args) -> bool {
     lookup(args.name()).is_some_and(|spec| match spec.name {

@@ -123,7 +123,12 @@ fn incrbyfloat(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
 /// Refuses to make a string of `len` bytes if that is too long.
 fn fits(db: &Writer<'_>, len: Option<usize>) -> Result<usize, Reply> {
     const TEXT: &str = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
-    len.filter(|len| *len <= db.max_value()).ok_or_else(|| db.work().hinder(Reply::err(TEXT)))
+    const IN_REDIS: usize = 512 << 20;
+    match len {
+        Some(len) if len <= db.max_value() => Ok(len),
+        Some(..=IN_REDIS) => Err(db.work().hinder(Reply::err(TEXT))),
+        _ => Err(Reply::err(TEXT)),
+    }
 }
 
 fn append(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {

@@ -45,6 +45,14 @@ impl Ending {
         }
     }
 
+    /// Whether it would leave no trace if it were ended now. Else it may hold all that is left of what it has taken.
+    pub(super) fn would_leave_nothing(&self, access: &mut Access<'_, '_>) -> bool {
+        match (access, &self.savepoint) {
+            (Access::Read(_), _) | (_, Savepoint::None) => true,
+            (Access::Write(writer), _) => writer.db().is_saved(),
+        }
+    }
+
     /// Keeps what it did or takes it back, and answers what its client hears.
     pub(super) fn settle(
         self,

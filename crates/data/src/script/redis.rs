@@ -282,6 +282,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             self.ending.is_hindered |= is_cut || work.take_hindered();
             work.reply(reply);
         }
+        let is_harmless = self.ending.would_leave_nothing(&mut self.access);
         match answer {
             _ if self.unready => Err(Fault::Spent("what it read is being made ready")),
             _ if budget.is_some_and(Budget::is_spent) => Err(Fault::Spent("it is not rehearsed")),
@@ -290,7 +291,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
                 Err(Fault::Spent("a reply is too long for it"))
             }
             // It would take a part of a stream for all of it, and might trim the rest.
-            Ok(reply) if is_cut && self.writes && !reply.is_error() => {
+            Ok(reply) if is_cut && self.writes && is_harmless && !reply.is_error() => {
                 Err(Fault::Spent("a reply is too long for it"))
             }
             Ok(reply) => Ok(value(heap, reply, self.resp3)),

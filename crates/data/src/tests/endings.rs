@@ -60,6 +60,7 @@ fn each_limit_takes_a_script_back() {
         ("r('info')", "not available"),
         ("r('set','k',r('get','long')..'x')", "max-value"),
         ("r('append','long','x')", "maximum allowed size"),
+        ("r('setrange','k',2^29-1,'x')", "maximum allowed size"),
         ("local s,t=r('get','long'),{} for i=1,65 do t[i]=s end r('del',unpack(t))", "longer than"),
         ("for i=1,300 do r('copy','long',i) end", "OOM"),
         ("local s=r('get','long') for i=1,33 do r('publish','c',s) end", "publish no more"),
@@ -88,6 +89,7 @@ fn what_redis_would_leave_stays() {
         "redis.pcall('info') r('incr','n') error('mine')",
         "r('lpop','long')",
         "r('nothing')",
+        "r('setrange','k',2^29,'x')",
         "return redis.error_reply('OOM mine')",
         "redis.pcall('get','other:k') return 1",
     ] {
@@ -108,6 +110,16 @@ fn what_cannot_be_taken_back_is_said_to_stay() {
         let (text, is_undone) = pop_and(db.clone(), Edition::Ninth, &format!("{rest} {BURST}"));
         assert!(text.ends_with(fate) && is_undone == (fate == UNDONE), "{rest}: {text}");
     }
+}
+
+/// With NOACK nobody else will ever see that page.
+#[test]
+fn without_a_savepoint_a_script_is_given_its_page_of_a_stream() {
+    const READ: &str = "local s=r('get','long') r('flushdb') for i=1,34 do r('xadd','x',i,1,s) end \
+        r('xgroup','create','x','g',0) \
+        return {err='PAGE '..#r('xreadgroup','group','g','c','noack','streams','x','>')[1][2]}";
+    let (text, _) = pop_and(queue(), Edition::Ninth, READ);
+    assert!(text.starts_with("PAGE 3"), "{text}");
 }
 
 /// Else a transaction could have one long string digested a million times.

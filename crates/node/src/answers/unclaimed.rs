@@ -71,8 +71,8 @@ impl Unclaimed {
 }
 
 impl Node {
-    /// Keeps what a gateway is told, if its session does not, and there is room. Half of that is for gateways
-    /// without a replica alone.
+    /// Keeps what a gateway is told, if its session does not, and there is room. For a gateway with a replica
+    /// there is none once half is taken; the last answer may go beyond either bound.
     pub(super) fn keep_answer(
         &mut self,
         now: Now,
