@@ -2,11 +2,13 @@
 
 use crate::entry::Entry;
 use crate::events::{Change, Event, Heard};
+use crate::script::Cache;
 use crate::snapshot::View;
 use crate::store::{Kept, Store};
 use crate::sum::Sum;
 use crate::value::Remains;
 use crate::work::Work;
+use core::cell::OnceCell;
 use std::collections::BTreeSet;
 use stdx::{Bytes, Planted, Prng};
 use storage::{
@@ -87,6 +89,8 @@ pub struct Db {
     pub(crate) heard: Option<Box<Heard>>,
     /// What a rehearsal or a savepoint goes back to: no part of the state.
     before: Option<Box<undo::Before>>,
+    /// Of scripts: no part of the state. It makes its own if it is given none.
+    pub(crate) cache: OnceCell<Cache>,
 }
 
 impl Default for Db {
@@ -139,6 +143,7 @@ impl Db {
             cleared_by: None,
             heard: None,
             before: None,
+            cache: OnceCell::new(),
         }
     }
 
@@ -426,6 +431,11 @@ impl Db {
     pub(crate) fn all_removed(&mut self) {
         self.removals.resize(BUCKETS, 0);
         self.removals.iter_mut().for_each(|count| *count += 1);
+    }
+
+    /// Its scripts share their compiled code with all who have this cache.
+    pub fn share(&mut self, cache: &Cache) {
+        self.cache = cache.clone().into();
     }
 
     /// Plants a bug, for tests.

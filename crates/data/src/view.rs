@@ -3,6 +3,7 @@
 use crate::db::Db;
 use crate::entry::{Entry, wrong_type};
 use crate::events::Change;
+use crate::script::Cache;
 use crate::value::{Kind, Value};
 use crate::{Context, Unready, Work};
 use core::cell::Cell;
@@ -76,6 +77,11 @@ impl<'a> View<'a> {
     /// Stored keys that begin with [`crate::etcd::PREFIX`], due or not, in order from `from` on.
     pub(crate) fn ordered(&self, from: Vec<u8>) -> impl Iterator<Item = &'a Bytes> + use<'a> {
         self.db.ordered.range(Bytes::from(from)..)
+    }
+
+    /// See [`Db::share`].
+    pub(crate) fn cache(&self) -> Cache {
+        self.db.cache.get_or_init(Cache::default).clone()
     }
 
     /// See [`Db::begin`].

@@ -30,7 +30,7 @@ const DIGIT: usize = 2;
 const CLAIM: usize = 2_048;
 /// A step of a script.
 const STEP: u64 = 32;
-/// Lua's libraries are built for each script.
+/// What it took to build Lua's libraries for each script, as older binaries do.
 const SCRIPT: u64 = 1 << 17;
 
 /// How the refusal of a command ends for which its entry has done too much.

@@ -86,6 +86,12 @@ impl Heap {
         self.0.ids.replace(self.0.ids.get() + 1)
     }
 
+    /// Counts what `other` has made as its own, for good. It has made copies of the first of that, and nothing else.
+    pub(crate) fn catch_up_with(&self, other: &Heap) {
+        self.0.live.set(other.live());
+        self.0.ids.set(other.0.ids.get());
+    }
+
     pub(crate) fn charge(&self, bytes: usize) {
         self.0.live.set(self.0.live.get() + bytes);
     }

@@ -13,19 +13,21 @@
 //! | `compile/` | text to operations, in one pass |
 //! | `code` | the operations |
 //! | `vm`, `run`, `operate` | [`Vm`]: calls; the loop over operations; what each does to values |
+//! | `cache` | [`Cache`]: the libraries and compiled code, from one script to the next |
 //! | `price` | what all that costs |
 //! | `library/` | the libraries: base, string, table, math, bit, cjson, cmsgpack, struct |
 //!
 //! Left out: coroutines, and what reaches files, the system, the debugger or the collector.
 //!
 //! Invariants
-//! - Nothing observable depends on an address, a hash, a clock, the C library or the processor.
+//! - Nothing observable depends on an address, a hash, a clock, the C library, the processor or earlier scripts.
 //! - A script ends: each operation takes steps, and so does each loop of a library, by its length ([`Limits`]).
 //! - No script exhausts the stack: functions written in Lua call each other without recursion here, and all that does
 //!   recur is counted.
 #![forbid(unsafe_code)]
 extern crate alloc;
 
+mod cache;
 mod code;
 mod compile;
 mod heap;
@@ -40,6 +42,7 @@ mod tests;
 mod value;
 mod vm;
 
+pub use cache::Cache;
 pub use heap::Heap;
 pub use number::general;
 pub use table::Table;

@@ -18,7 +18,7 @@ const ENTRY: usize = 64;
 pub struct Table(pub(crate) Rc<Node<Fields>>);
 
 /// What is in a table.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Fields {
     /// The values of 1, 2, 3 ... The last one is not nil.
     list: Vec<Value>,
@@ -205,9 +205,10 @@ impl Table {
         self.get(&Value::Number(place as f64))
     }
 
-    /// Puts a value under a key that is neither nil nor NaN. Metatables are not asked.
+    /// Puts a value under a key that is neither nil nor NaN, into a table that is not frozen. Metatables are not asked.
     pub fn set(&self, key: &Value, value: Value) {
         let mut inside = self.0.inside.borrow_mut();
+        assert!(!inside.frozen, "other scripts may share it");
         let before = inside.bytes();
         let old = inside.set(key, value);
         let after = inside.bytes();
@@ -251,6 +252,11 @@ impl Table {
     fn recount(&self, before: usize, after: usize) {
         self.heap().charge(after.saturating_sub(before));
         self.heap().release(before.saturating_sub(after));
+    }
+
+    /// Another table with the same entries.
+    pub(crate) fn copy_into(&self, heap: &Heap) -> Table {
+        Table(heap.node(self.0.inside.borrow().clone()))
     }
 
     pub(crate) fn heap(&self) -> &Heap {

@@ -1,4 +1,4 @@
-use crate::{Failure, Fault, Heap, Host, Limits, Value, Vm};
+use crate::{Cache, Failure, Fault, Heap, Host, Limits, Value, Vm};
 use stdx::Edition;
 
 struct Nobody;
@@ -17,8 +17,8 @@ fn run(source: &str) -> String {
 }
 
 fn run_within(limits: Limits, source: &str) -> String {
-    let mut nobody = Nobody;
-    let mut vm = Vm::new(&mut nobody, limits);
+    let (mut nobody, cache) = (Nobody, Cache::default());
+    let mut vm = Vm::new(&mut nobody, limits, &cache);
     vm.globals().freeze();
     match vm.run("t", source.as_bytes()) {
         Ok(value) => String::from_utf8_lossy(&value.show()).into_owned(),
@@ -273,6 +273,7 @@ fn long_chains_are_freed_without_recursion() {
     );
 }
 
+mod cached;
 mod programs;
 
 /// Two machines that have nothing in common but the program.
@@ -284,8 +285,8 @@ fn a_program_gives_the_same_result_twice() {
         let program = programs::Programs::new(&mut prng).program();
         let elsewhere: Vec<Vec<u8>> = (0..seed as usize % 7).map(|i| vec![0; 100 * i]).collect();
         let described = |source: &str| {
-            let mut nobody = Nobody;
-            let mut vm = Vm::new(&mut nobody, LIMITS);
+            let (mut nobody, cache) = (Nobody, Cache::default());
+            let mut vm = Vm::new(&mut nobody, LIMITS, &cache);
             let result = vm.run("t", source.as_bytes());
             let shown = match &result {
                 Ok(Value::Table(all)) => {
@@ -426,8 +427,8 @@ fn an_argument_before_the_object_does_not_overflow() {
 /// What a script takes of steps in the fifth edition and in the sixth.
 fn prices(source: &str) -> [u64; 2] {
     [Edition::Fifth, Edition::Sixth].map(|edition| {
-        let mut nobody = Nobody;
-        let mut vm = Vm::new(&mut nobody, Limits { edition, ..LIMITS });
+        let (mut nobody, cache) = (Nobody, Cache::default());
+        let mut vm = Vm::new(&mut nobody, Limits { edition, ..LIMITS }, &cache);
         vm.run("t", source.as_bytes()).expect(source);
         LIMITS.steps - vm.steps()
     })

@@ -1,5 +1,6 @@
 //! One script's machine: its stacks, its limits, and how functions call each other.
 
+use crate::cache::Cache;
 use crate::code::{ALL, Closure, Op, Want};
 use crate::compile::compile;
 use crate::heap::{Heap, Node};
@@ -83,6 +84,7 @@ pub(crate) enum Slot {
 pub struct Vm<'h> {
     pub(crate) heap: Heap,
     pub(crate) host: &'h mut dyn Host,
+    cache: &'h Cache,
     pub(crate) globals: Table,
     /// The string library, which strings have as their methods.
     pub(crate) strings: Table,
@@ -116,9 +118,9 @@ impl Drop for Vm<'_> {
 
 impl<'h> Vm<'h> {
     /// A machine with the libraries as its globals.
-    pub fn new(host: &'h mut dyn Host, limits: Limits) -> Vm<'h> {
+    pub fn new(host: &'h mut dyn Host, limits: Limits, cache: &'h Cache) -> Vm<'h> {
         let heap = Heap::new(limits.bytes);
-        let (globals, strings) = library::globals(&heap);
+        let (globals, strings) = cache.globals(&heap);
         let closure = Rc::new(Closure::new(&heap, Rc::default(), Vec::new()));
         let frame = Frame { closure, pc: 0, locals: 0, varargs: Vec::new(), want: 0 };
         let (callers, operands, locals) = (Vec::new(), Vec::new(), Vec::new());
@@ -127,6 +129,7 @@ impl<'h> Vm<'h> {
         Vm {
             heap,
             host,
+            cache,
             globals,
             strings,
             frame,
@@ -166,10 +169,12 @@ impl<'h> Vm<'h> {
     /// Runs a script, which errors call `chunk`; its first result.
     pub fn run(&mut self, chunk: &str, source: &[u8]) -> Result<Value, Failure> {
         self.chunk = chunk.into();
-        let function = self.load(chunk, source).map_err(|fault| match fault {
-            Fault::Text(text) => Failure::Syntax(text),
-            _ => Failure::Spent("the script is too long", 0),
-        })?;
+        let kept = self.load_kept(source);
+        let function =
+            kept.map_or_else(|| self.load(chunk, source), Ok).map_err(|fault| match fault {
+                Fault::Text(text) => Failure::Syntax(text),
+                _ => Failure::Spent("the script is too long", 0),
+            })?;
         self.run_function(&function, Vec::new())
     }
 
@@ -183,6 +188,17 @@ impl<'h> Vm<'h> {
                 Err(Failure::Error(self.heap.string(text), self.line()))
             }
         }
+    }
+
+    /// As [`Vm::load`] and at its price, through the cache; `None` leaves it to that, which says what is wrong. The
+    /// code counts until the machine ends. Before the ninth edition a library's was freed before its function ran.
+    fn load_kept(&mut self, source: &[u8]) -> Option<Value> {
+        let steps = self.steps.checked_sub(source.len() as u64);
+        let steps = steps.filter(|left| *left > 0 && self.edition >= Edition::Ninth)?;
+        let code = self.cache.code(source, steps).filter(|code| self.heap.has_room(code.bytes))?;
+        self.steps = steps - code.steps;
+        self.heap.charge(code.bytes);
+        Some(Value::Function(Rc::new(Closure::new(&self.heap, code.proto, Vec::new()))))
     }
 
     /// Makes a function of a script.

@@ -21,6 +21,7 @@ use crate::staging::Staging;
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Db;
+use data::script::Cache;
 use protocol::{Effects, Protocol};
 use raft::Raft;
 use sorted::Found;
@@ -68,7 +69,7 @@ pub(crate) fn rebuild(
     sorted: Sorted,
 ) -> Node {
     let Start { config, identity, cluster, damage } = start;
-    let Sorted { found, moves, base_at, logged, orphans, quorums, .. } = sorted;
+    let Sorted { found, moves, base_at, logged, orphans, quorums, compiled, .. } = sorted;
     let others = Others::of(outline);
     let base_at = others.oldest(base_at);
     let mut node = Node {
@@ -108,6 +109,7 @@ pub(crate) fn rebuild(
         swells: Vec::new(),
         freight: Default::default(),
         unclaimed: Default::default(),
+        compiled,
         sweep: Default::default(),
         timers: Default::default(),
         rng,
@@ -238,7 +240,7 @@ impl Node {
     /// A table for a group without any keys.
     pub(crate) fn empty_db(&mut self, info: &Replica) -> Db {
         let serial = self.new_table(info.group).serial;
-        empty_db(&self.config, info, serial)
+        empty_db((&self.config, &self.compiled), info, serial)
     }
 
     /// A name that no table has had in this life.
@@ -329,7 +331,7 @@ impl Node {
 }
 
 /// `serial` tells the tables of a group apart.
-fn empty_db(config: &Config, info: &Replica, serial: u64) -> Db {
+fn empty_db((config, compiled): (&Config, &Cache), info: &Replica, serial: u64) -> Db {
     let mut db = match info.table() {
         TableKind::Memory => {
             let (part, whole) = config.misses;
@@ -342,6 +344,7 @@ fn empty_db(config: &Config, info: &Replica, serial: u64) -> Db {
         }
     };
     db.plant(config.planted);
+    db.share(compiled);
     db
 }
 

@@ -78,6 +78,8 @@ pub struct Node {
     pub(crate) pacers: BTreeMap<NodeId, crate::pacing::Pacer>,
     pub(crate) freight: crate::freight::Freight,
     pub(crate) unclaimed: crate::answers::Unclaimed,
+    /// The code of scripts, for all groups.
+    pub(crate) compiled: data::script::Cache,
     pub(crate) sweep: crate::sweep::Sweep,
     pub(crate) timers: Timers<Timer>,
     pub(crate) rng: Prng,

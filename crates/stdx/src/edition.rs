@@ -28,7 +28,8 @@ pub enum Edition {
     /// Level 27: the commands of a transaction share the room for its reply, and change no key that it could not show;
     /// a single value is weighed before it is taken.
     Eighth,
-    /// Level 28: a script or transaction that fails at one of our limits is taken back.
+    /// Level 28: a script or transaction that fails at one of our limits is taken back; the cached code of a library
+    /// counts whole in the memory of its function.
     Ninth,
 }
 

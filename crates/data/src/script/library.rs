@@ -188,7 +188,8 @@ impl Library {
         let mut redis = Redis::new(Access::Read(&view), Vec::new(), Reach::Near, false);
         redis.registry = Some(Rc::clone(&registry));
         redis.edition = stdx::Edition::NEWEST; // No log depends on it.
-        let mut vm = Vm::new(&mut redis, Limits { steps: STEPS, ..LIMITS });
+        let cache = view.cache();
+        let mut vm = Vm::new(&mut redis, Limits { steps: STEPS, ..LIMITS }, &cache);
         let table = library(vm.heap(), true);
         vm.globals().set_field("redis", table);
         vm.globals().freeze();

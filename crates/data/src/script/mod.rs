@@ -18,6 +18,7 @@ mod redis;
 
 pub use caller::{Budget, Caller, Denial, Permit, is_script, publishes};
 pub use library::{Library, dump, restore};
+pub use lua::Cache;
 
 use crate::name::keyspace_of;
 use crate::number;
@@ -118,16 +119,16 @@ fn run_for(
     }
     let writes = !matches!(access, Access::Read(_)) && header.writes != Some(false);
     let keys = (3..3 + count).map(|i| args.get(i)).collect();
-    let seed = match &access {
-        Access::Read(view) => view.cx().seed,
-        Access::Write(writer) => writer.cx().seed,
+    let (seed, cache) = match &access {
+        Access::Read(view) => (view.cx().seed, view.cache()),
+        Access::Write(writer) => (writer.cx().seed, writer.view().cache()),
     };
     let mut redis = Redis::new(access, keys, reach, writes);
     let registry = Rc::new(Registry::default());
     redis.registry = header.calls.is_some().then(|| Rc::clone(&registry));
     redis.caller = caller;
     let limits = Limits { steps, edition: redis.edition, ..LIMITS };
-    let mut vm = Vm::new(&mut redis, limits);
+    let mut vm = Vm::new(&mut redis, limits, &cache);
     vm.seed(seed);
     let table = |range: core::ops::Range<usize>| {
         let values = range.map(|i| vm.heap().string(args.get(i))).collect();

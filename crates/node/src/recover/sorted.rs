@@ -2,8 +2,8 @@
 //! first for its outline, which says what exists; then whole, while tables on disk go to their engine chunk by chunk.
 //! And once more, if a keyspace has many entries behind its snapshot (`redo`), and for replicas over quorums.
 
-use super::empty_db;
 use super::redo::Redo;
+use super::{Cache, empty_db};
 use crate::api::Config;
 use crate::machine::Machine;
 use crate::message::{GroupId, Lost, Record, Replica};
@@ -95,6 +95,7 @@ pub(crate) struct Sorted {
     pub(super) logged: u64,
     pub(super) orphans: BTreeSet<GroupId>,
     pub(super) quorums: Quorums,
+    pub(super) compiled: Cache,
 }
 
 impl Sorted {
@@ -132,7 +133,7 @@ impl Sorted {
             let Some(found) = self.found.get_mut(id).filter(counts) else { continue };
             found.redo = Some(Redo::default());
             // Until a snapshot replaces it.
-            let db = empty_db(config, &found.info, at.0);
+            let db = empty_db((config, &self.compiled), &found.info, at.0);
             found.machine = Some(Machine::keyspace(db, config.planted));
         }
         self.found.values().any(|found| found.redo.is_some())
@@ -190,7 +191,7 @@ impl Sorted {
                 self.logged += bytes.len() as u64;
                 let share = self.share(config);
                 let Some(found) = self.found.get_mut(&group) else { return Ok(()) };
-                found.chunk(config, at, (index, seq), &bytes);
+                found.chunk((config, &self.compiled), at, (index, seq), &bytes);
                 return engine.map_or(Ok(()), |engine| found.spill(share, engine));
             }
         }
@@ -332,7 +333,13 @@ impl Found {
         marked
     }
 
-    fn chunk(&mut self, config: &Config, at: Position, (index, seq): (u64, u64), bytes: &[u8]) {
+    fn chunk(
+        &mut self,
+        (config, compiled): (&Config, &Cache),
+        at: Position,
+        (index, seq): (u64, u64),
+        bytes: &[u8],
+    ) {
         if at < self.since || at < self.begun && !self.marked.contains(&at) {
             return;
         }
@@ -340,7 +347,7 @@ impl Found {
             self.staging = None; // One of our own that was not finished: a table on disk would be filled twice.
         } else if seq == 0 {
             // Positions name tables, since none is given twice; those made later count from another number.
-            let db = empty_db(config, &self.info, at.0);
+            let db = empty_db((config, compiled), &self.info, at.0);
             let place = (self.info.group, index);
             self.staging = Staging::begin(place, (at, bytes), db, config.planted).ok();
         } else if let Some(staging) = &mut self.staging

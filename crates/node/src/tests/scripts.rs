@@ -258,3 +258,21 @@ fn no_script_builds_on_one_that_replicas_refuse() {
     trio.commands(2, 1, &["EVAL redis.call('set','foo:x',redis.call('lpop','q')) 1 q"]);
     assert_eq!(trio.run(2, 2, &["EVAL return(redis.call('lpop','q')) 1 q"]), "$1 1");
 }
+
+/// Where values may be missing, every replica runs a script, and again at its start.
+#[test]
+fn the_keyspaces_of_a_node_share_one_cache_of_code() {
+    let mut trio = Trio::new();
+    assert_eq!(trio.run(0, 1, &["LLEN none", "KEYSPACE CREATE other"]), ":0 +OK");
+    let kept_after = |trio: &mut Trio, command: &str, key: &str| {
+        trio.run(0, 1, &[&format!("EVAL return(redis.call('{command}',KEYS[1])) 1 {key}")]);
+        trio.turns(500);
+        trio.nodes[2].0.core().compiled.bytes()
+    };
+    let one = kept_after(&mut trio, "incr", "n");
+    assert!(one > 0);
+    assert_eq!(kept_after(&mut trio, "incr", "other:n"), one);
+    assert_eq!(kept_after(&mut trio, "decr", "other:n"), 2 * one);
+    trio.restart(2, config(3));
+    assert_eq!(kept_after(&mut trio, "incr", "n"), 2 * one);
+}
