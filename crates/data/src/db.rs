@@ -28,6 +28,7 @@ mod swelling;
 mod undo;
 
 pub use flushed::Flushed;
+pub(crate) use patch::{Piece, lay};
 pub use sizes::Burden;
 use sizes::Sizes;
 

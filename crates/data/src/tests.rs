@@ -7,6 +7,7 @@ mod endings;
 mod flushed;
 mod loglog;
 mod parts;
+mod patches;
 mod replicas;
 mod script;
 mod scripts;

@@ -161,7 +161,7 @@ impl Transaction {
 }
 
 /// Whether commands that write might meet a limit. Many clients wrap each pipeline in a transaction, and behind a
-/// savepoint no value is changed where it stands. On disk none is anyway.
+/// savepoint only bitmaps are changed where they stand. On disk no value is anyway.
 fn needs_savepoint<'a>(db: &Db, mut commands: impl Iterator<Item = &'a Args> + Clone) -> bool {
     db.edition() >= Edition::Ninth
         && !db.planted().is(Mutant::HalveTransaction)
@@ -169,8 +169,8 @@ fn needs_savepoint<'a>(db: &Db, mut commands: impl Iterator<Item = &'a Args> + C
         && commands.any(|args| lookup(args.name()).is_some_and(Spec::is_write))
 }
 
-/// Whether it answers numbers or a word, and adds about what its arguments are. Those of bits may do more, but a
-/// savepoint would copy the bitmap. **To change this list takes a new [`Edition`].**
+/// Whether it answers numbers or a word, and adds about what its arguments are; those of bits may add more.
+/// **To change this list takes a new [`Edition`].**
 fn is_modest(args: &Args) -> bool {
     lookup(args.name()).is_some_and(|spec| match spec.name {
         "set" => !(3..args.len()).any(|at| args.is(at, "get")),

@@ -1,6 +1,6 @@
 //! What a command may do: the type of its argument says whether it may write.
 
-use crate::db::Db;
+use crate::db::{Db, Piece, lay};
 use crate::entry::{Entry, wrong_type};
 use crate::events::Change;
 use crate::script::Cache;
@@ -321,22 +321,22 @@ impl<'a> Writer<'a> {
     }
 
     /// Changes bytes of the string under `key`, after zeros have brought it to `len` bytes; answers its length.
-    pub(crate) fn patch(
+    pub(crate) fn patch<'p>(
         &mut self,
         key: &[u8],
         len: usize,
-        change: impl FnOnce(&mut [u8]),
+        pieces: impl Iterator<Item = Piece<'p>> + Clone,
     ) -> Result<usize, Reply> {
         let old = self.bytes(key)?;
         let len = len.max(old.len());
         if len == old.len() && self.db.patches(len) {
-            self.db.patch(key, self.cx, change);
+            self.db.patch(key, self.cx, pieces);
             return Ok(len);
         }
         let mut bytes = Vec::with_capacity(len);
         bytes.extend_from_slice(old);
         bytes.resize(len, 0);
-        change(&mut bytes);
+        lay(&mut bytes, pieces);
         self.put(key, &bytes, self.get(key).and_then(|entry| entry.expiry));
         Ok(len)
     }

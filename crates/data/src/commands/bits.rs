@@ -60,7 +60,8 @@ fn setbit(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let (old, mask) = (db.bytes(args.get(1))?, 0x80 >> (at % 8));
     let was = byte_at(old, at / 8) & mask != 0;
     if was != on || old.len() <= at / 8 {
-        db.patch(args.get(1), at / 8 + 1, |bytes| bytes[at / 8] ^= mask * u8::from(was != on))?;
+        let byte = [byte_at(old, at / 8) ^ (mask * u8::from(was != on))];
+        db.patch(args.get(1), at / 8 + 1, [(at / 8, &byte[..])].into_iter())?;
     }
     Ok(Reply::int(i64::from(was)))
 }

@@ -170,5 +170,5 @@ fn setrange(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         return Ok(Reply::int(was.len()));
     }
     let end = fits(db, offset.checked_add(part.len()))?;
-    db.patch(key, end, |bytes| bytes[offset..end].copy_from_slice(part)).map(Reply::int)
+    db.patch(key, end, [(offset, part)].into_iter()).map(Reply::int)
 }

@@ -5,12 +5,14 @@
 
 use super::Db;
 use crate::Context;
+use crate::entry::Entry;
 use crate::events::Change;
-use crate::store::Kept;
+use crate::store::{Kept, Store};
 use crate::sum::weigh;
 use crate::value::Value;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
+use core::ops::Range;
 use stdx::Bytes;
 use storage::Weigh;
 
@@ -19,6 +21,70 @@ const LONG: usize = 256;
 /// No entry begins while more bytes are to be digested. Each key counts as [`EACH`] more.
 const MOST: usize = 64 << 20;
 const EACH: usize = 4 << 10;
+/// What was written over takes a string's length by this at most; then the string is kept whole.
+const SHARE: usize = 8;
+
+/// New bytes of a string, and where they begin.
+pub(crate) type Piece<'a> = (usize, &'a [u8]);
+
+fn place((at, bytes): Piece<'_>) -> Range<usize> {
+    at..at + bytes.len()
+}
+
+/// Writes each piece to its place, which is within `string`.
+pub(crate) fn lay<'a>(string: &mut [u8], pieces: impl Iterator<Item = Piece<'a>>) {
+    pieces.for_each(|piece| string[place(piece)].copy_from_slice(piece.1));
+}
+
+fn string(entry: &mut Entry) -> &mut [u8] {
+    let Value::String(bytes) = &mut entry.value else { panic!("only strings are patched") };
+    Rc::make_mut(bytes)
+}
+
+/// What patches have replaced in an entry, the oldest first.
+#[derive(Clone, Debug)]
+pub(super) struct Overwritten {
+    modified: u64,
+    version: u64,
+    places: Vec<Range<usize>>,
+    /// Those of all places, one after the other.
+    bytes: Vec<u8>,
+}
+
+impl Overwritten {
+    pub(super) fn of(entry: &Entry) -> Overwritten {
+        let Entry { modified, version, .. } = *entry;
+        Overwritten { modified, version, places: Vec::new(), bytes: Vec::new() }
+    }
+
+    /// Notes what stands in these places; false if that is too much.
+    pub(super) fn add(
+        &mut self,
+        entry: &Entry,
+        mut places: impl Iterator<Item = Range<usize>>,
+    ) -> bool {
+        let string = entry.string().expect("only strings are patched");
+        places.all(|place| {
+            let taken = size_of_val(&self.places[..]) + self.bytes.len();
+            let fits = taken + place.len() <= string.len() / SHARE;
+            if fits {
+                self.bytes.extend_from_slice(&string[place.clone()]);
+                self.places.push(place);
+            }
+            fits
+        })
+    }
+
+    /// Makes the entry what it was.
+    pub(super) fn put_back(&self, entry: &mut Entry) {
+        (entry.modified, entry.version) = (self.modified, self.version);
+        let mut rest = &self.bytes[..];
+        let pieces = self.places.iter().rev().map(|place| {
+            (place.start, rest.split_off(rest.len() - place.len()..).expect("noted together"))
+        });
+        lay(string(entry), pieces);
+    }
+}
 
 /// Keys that were patched since they were weighed: no part of the state.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +97,19 @@ impl Unweighed {
     pub(super) fn is_much(&self) -> bool {
         self.bytes > MOST
     }
+
+    fn add(&mut self, key: &[u8], size: usize) {
+        if !self.keys.contains(key) {
+            self.keys.insert(Bytes::from(key));
+            self.bytes += EACH + key.len() + size;
+        }
+    }
+
+    /// By how much `entry` outweighs what is kept for `key`, which it was or is.
+    pub(super) fn owed(&self, key: &[u8], entry: &Entry, table: &Store) -> u64 {
+        let kept = self.keys.get(key).and_then(|key| table.kept(key));
+        kept.map_or(0, |kept| weigh(key, entry, &mut Vec::new()).wrapping_sub(kept.weight))
+    }
 }
 
 impl Db {
@@ -40,25 +119,33 @@ impl Db {
     }
 
     /// Changes the living string under `key`, which is one that it [patches](Db::patches). Who shares it keeps the old.
-    pub(crate) fn patch(&mut self, key: &[u8], cx: Context, change: impl FnOnce(&mut [u8])) {
-        self.keep(key);
+    pub(crate) fn patch<'a>(
+        &mut self,
+        key: &[u8],
+        cx: Context,
+        pieces: impl Iterator<Item = Piece<'a>> + Clone,
+    ) {
+        self.keep_places(key, pieces.clone().map(place));
         let patched = self.table.change(key, |Kept { entry, .. }| {
-            let Value::String(bytes) = &mut entry.value else { return None };
             if entry.modified < cx.index {
-                self.work.copy(bytes); // It may be shared, and may be digested after this entry.
+                self.work.copy(string(entry)); // It may be shared, and may be digested after this entry.
             }
-            change(Rc::make_mut(bytes));
+            lay(string(entry), pieces);
             entry.modified = cx.index.max(entry.created);
             entry.version += 1;
-            Some((entry.weight(), entry.expiry.is_some()))
+            (entry.weight(), entry.expiry.is_some())
         });
-        let (size, expires) = patched.flatten().expect("a string in memory");
+        let (size, expires) = patched.expect("a string in memory");
         self.sum.changes.iter_mut().for_each(|changes| changes.note(key, size));
-        if !self.unweighed.keys.contains(key) {
-            self.unweighed.keys.insert(Bytes::from(key));
-            self.unweighed.bytes += EACH + key.len() + size;
-        }
+        self.unweighed.add(key, size);
         self.note(key, Change::Written { new: false, expires });
+    }
+
+    /// Takes patches back. Who follows changes has heard of the key by them.
+    pub(super) fn unpatch(&mut self, key: &[u8], overwritten: &Overwritten) {
+        assert!(self.unweighed.keys.contains(key), "weighed with a patch that is taken back");
+        let found = self.table.change(key, |kept| overwritten.put_back(&mut kept.entry));
+        found.expect("it is kept whole before anything else is done to it");
     }
 
     /// The sum of the entries as they are.
@@ -67,18 +154,22 @@ impl Db {
     }
 
     /// Brings the weights that are kept, and their sum, up to date: until then each [`Db::sum`] digests the patched.
+    /// Not while patches may be taken back.
     pub fn weigh_patched(&mut self) {
-        for key in core::mem::take(&mut self.unweighed).keys {
-            let owed = self.owed(&key);
+        if self.before.is_some() {
+            return;
+        }
+        for key in &self.unweighed.keys {
+            let owed = self.owed(key);
             if owed != 0 {
-                self.table.change(&key, |kept| kept.weight = kept.weight.wrapping_add(owed));
-                self.sum.correct(&key, owed);
+                self.table.change(key, |kept| kept.weight = kept.weight.wrapping_add(owed));
+                self.sum.correct(key, owed);
             }
         }
+        self.unweighed = Unweighed::default();
     }
 
     fn owed(&self, key: &[u8]) -> u64 {
-        let Some(Kept { entry, weight }) = self.table.kept(key) else { return 0 };
-        weigh(key, entry, &mut Vec::new()).wrapping_sub(*weight)
+        self.table.peek(key).map_or(0, |entry| self.unweighed.owed(key, entry, &self.table))
     }
 }

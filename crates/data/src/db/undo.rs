@@ -1,17 +1,20 @@
 //! Changes that are taken back. In a rehearsal a leader finds out what scripts do, on its own state, before anything is
 //! committed. Behind a savepoint every replica runs a script or transaction that may have to be ended halfway.
 //!
-//! What a key held is kept at its first change. That costs no copy: versions of a value share what they have in common.
+//! What a key held is kept at its first change. Versions of a collection share what they have in common; of a long
+//! string that is only patched, the bytes are kept that are written over.
 //!
 //! Invariant: whether a savepoint holds follows from the contents and the commands, so all replicas go back or none.
 
 use super::Db;
 use super::growth::EACH;
+use super::patch::Overwritten;
 use crate::changes::Changes;
 use crate::entry::Entry;
 use crate::events::{Heard, Mark};
 use crate::value::Value;
 use alloc::collections::BTreeMap;
+use core::ops::Range;
 use stdx::{Bytes, Mutant};
 
 /// A savepoint is given up once its values, but for the longest, have more bytes. None of that may be freed, so a
@@ -21,15 +24,25 @@ const SAVED: usize = 256 << 20;
 /// What a state was.
 #[derive(Clone, Debug)]
 pub(super) struct Before {
-    entries: BTreeMap<Bytes, Option<Entry>>,
+    entries: BTreeMap<Bytes, Was>,
     removals: Vec<u64>,
     of: Occasion,
+}
+
+/// What a key held.
+#[derive(Clone, Debug)]
+enum Was {
+    Absent,
+    Whole(Entry),
+    /// What it holds now, but for these bytes.
+    Patched(Overwritten),
 }
 
 #[derive(Clone, Debug)]
 enum Occasion {
     Rehearsal {
         max_value: usize,
+        /// What the sum of the kept weights must be afterwards.
         sum: u64,
         /// Those who follow changes hear of none that is only rehearsed.
         followers: (Option<Box<Heard>>, Option<Box<Changes>>),
@@ -49,7 +62,6 @@ impl Db {
     /// [misses](Db::misses).
     pub fn rehearse(&mut self) {
         assert!(self.before.is_none() && !self.misses(), "one rehearsal at a time, in memory");
-        self.weigh_patched();
         let (max_value, sum) = (self.max_value, self.sum.all());
         let followers = (self.heard.take(), self.sum.changes.take());
         self.remember(Occasion::Rehearsal { max_value, sum, followers, spoilt: false });
@@ -83,7 +95,7 @@ impl Db {
     pub(crate) fn release(&mut self) {
         let before = self.before.take_if(|it| matches!(it.of, Occasion::Savepoint { .. }));
         for (key, old) in before.into_iter().flat_map(|it| it.entries) {
-            if let Some(Entry { value: old @ Value::Collection(_), .. }) = old {
+            if let Was::Whole(Entry { value: old @ Value::Collection(_), .. }) = old {
                 self.remains.supersede(old, self.table.peek(&key).map(|new| &new.value));
             }
         }
@@ -133,10 +145,11 @@ impl Db {
         let before = *self.before.take()?;
         // What is undone is freed at once: it took longer to make.
         let remains = core::mem::take(&mut self.remains);
-        for (key, entry) in before.entries {
-            match entry {
-                Some(entry) => self.insert(&key, entry),
-                None => _ = self.remove(&key),
+        for (key, was) in before.entries {
+            match was {
+                Was::Absent => _ = self.remove(&key),
+                Was::Whole(entry) => self.insert(&key, entry),
+                Was::Patched(overwritten) => self.unpatch(&key, &overwritten),
             }
         }
         (self.removals, self.remains) = (before.removals, remains);
@@ -147,21 +160,61 @@ impl Db {
     #[inline]
     pub(super) fn keep(&mut self, key: &[u8]) {
         if self.before.is_some() {
-            self.keep_once(key);
+            self.keep_whole(key);
         }
     }
 
     #[cold]
-    fn keep_once(&mut self, key: &[u8]) {
-        let Some(before) = self.before.as_mut().filter(|it| !it.entries.contains_key(key)) else {
+    fn keep_whole(&mut self, key: &[u8]) {
+        let Some(before) = &mut self.before else { return };
+        let overwritten = match before.entries.get(key) {
+            Some(Was::Absent | Was::Whole(_)) => return,
+            Some(Was::Patched(overwritten)) => Some(overwritten),
+            None => None,
+        };
+        let (is_first, mut entry) = (overwritten.is_none(), self.table.peek(key).cloned());
+        if let Some(entry) = &mut entry {
+            overwritten.iter().for_each(|it| it.put_back(entry));
+            if let Occasion::Rehearsal { sum, .. } = &mut before.of {
+                // It is weighed when it comes back.
+                *sum = sum.wrapping_add(self.unweighed.owed(key, entry, &self.table));
+            }
+        }
+        before.entries.insert(Bytes::from(key), entry.map_or(Was::Absent, Was::Whole));
+        if is_first {
+            self.count_kept(key);
+        }
+    }
+
+    /// These places of the string under `key` are about to be written over.
+    pub(super) fn keep_places(&mut self, key: &[u8], places: impl Iterator<Item = Range<usize>>) {
+        let Some(before) = &mut self.before else { return };
+        let entry = self.table.peek(key).expect("a string in memory");
+        let is_first = !before.entries.contains_key(key);
+        if is_first {
+            before.entries.insert(Bytes::from(key), Was::Patched(Overwritten::of(entry)));
+        }
+        if let Some(Was::Patched(overwritten)) = before.entries.get_mut(key)
+            && !overwritten.add(entry, places)
+        {
+            self.keep_whole(key);
+        }
+        if is_first {
+            self.count_kept(key);
+        }
+    }
+
+    /// A key counts the same however it is kept: replicas of older binaries keep each whole.
+    fn count_kept(&mut self, key: &[u8]) {
+        let Some(Before { of: Occasion::Savepoint { bytes, longest, .. }, .. }) =
+            self.before.as_deref_mut()
+        else {
             return;
         };
         let entry = self.table.peek(key);
-        before.entries.insert(Bytes::from(key), entry.cloned());
-        let Occasion::Savepoint { bytes, longest, .. } = &mut before.of else { return };
         self.work.element(key);
         if let Some(Entry { value: Value::String(string), .. }) = entry {
-            self.work.copy(string); // It is shared now, and digested again if it comes back.
+            self.work.copy(string); // It may be shared now, and digested again if it comes back.
         }
         let len = entry.map_or(0, |it| it.value.logical_len());
         (*bytes, *longest) = (*bytes + EACH + key.len() + len, len.max(*longest));

@@ -185,9 +185,11 @@ pub(super) fn bitfield(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply>
     if let Some(len) = len
         && (old.len() < len || new.iter().any(|(at, byte)| old[*at] != *byte))
     {
-        db.patch(args.get(1), len, |bytes| {
-            new.into_iter().for_each(|(at, byte)| bytes[at] = byte);
-        })?;
+        db.patch(
+            args.get(1),
+            len,
+            new.iter().map(|(at, byte)| (*at, core::slice::from_ref(byte))),
+        )?;
     }
     Ok(Reply::Array(replies))
 }
