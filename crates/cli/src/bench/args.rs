@@ -105,10 +105,15 @@ pub(crate) struct Bench {
     /// What is done to single nodes of the cluster of its own
     #[arg(long, help_heading = "Histories", value_delimiter = ',', requires = "history")]
     pub(crate) nemesis: Vec<Trouble>,
+    /// That cluster is founded by an earlier binary, and upgraded to this one by --nemesis restart
+    #[arg(long, help_heading = "Histories", value_name = "BINARY", requires = "nemesis")]
+    pub(crate) upgrade_from: Option<PathBuf>,
 }
 
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Trouble {
+    /// SIGTERM, and a start as soon as the node has ended
+    Restart,
     /// `kill -9`, and a start a little later
     Kill,
     /// SIGSTOP, and SIGCONT a little later
@@ -132,6 +137,7 @@ pub(crate) enum Trouble {
 impl Trouble {
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Trouble::Restart => "restarted",
             Trouble::Kill => "kill -9",
             Trouble::Pause => "paused",
             Trouble::Partition => "partitioned from the others",

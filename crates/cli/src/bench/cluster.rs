@@ -1,15 +1,15 @@
-//! A cluster of this very binary, in processes and a temporary folder of its own, whose nodes see each other
-//! through [`Link`]s that can be cut.
+//! A cluster of this binary or an earlier one, in processes and a temporary folder of its own, whose nodes see each
+//! other through [`Link`]s that can be cut.
 
 use super::args::Bench;
 use super::proxy::Link;
 use crate::Failure;
 use crate::client::Client;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use wire::resp::Reply;
@@ -45,6 +45,11 @@ pub(crate) struct Cluster {
     /// Client, peer and http port of each node.
     ports: Vec<[u16; 3]>,
     nodes: Vec<Option<Child>>,
+    /// This binary, and the one that founds the cluster.
+    own: PathBuf,
+    earlier: PathBuf,
+    /// Who starts as the earlier one, if that is another.
+    old: BTreeSet<usize>,
     /// From one node to another, by their numbers from 0.
     links: BTreeMap<(usize, usize), Link>,
     /// Disks of their own, to be given back.
@@ -86,7 +91,12 @@ impl Cluster {
         }
         let nodes = ports.iter().map(|_| None).collect();
         let contract = args.default_contract.clone();
-        let mut cluster = Cluster { dir, contract, ports, nodes, links, mounted: Vec::new() };
+        let own = std::env::current_exe().map_err(|error| format!("this binary: {error}"))?;
+        let earlier = args.upgrade_from.clone().unwrap_or_else(|| own.clone());
+        let old = (0..ports.len()).filter(|_| args.upgrade_from.is_some()).collect();
+        let mounted = Vec::new();
+        let mut cluster =
+            Cluster { dir, contract, ports, nodes, own, earlier, old, links, mounted };
         if disks == Disks::Small {
             cluster.mount()?;
         }
@@ -129,6 +139,37 @@ impl Cluster {
         text
     }
 
+    fn binary(&self, node: usize) -> &Path {
+        if self.old.contains(&node) { &self.earlier } else { &self.own }
+    }
+
+    /// From now on the node starts as the other binary, which is answered.
+    pub(crate) fn exchange(&mut self, node: usize) -> &Path {
+        if !self.old.remove(&node) {
+            self.old.insert(node);
+        }
+        self.binary(node)
+    }
+
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.old.is_empty()
+    }
+
+    /// Until all nodes have this binary's feature level.
+    pub(crate) fn wait_raised(&self) -> Result<(), Failure> {
+        let (until, level) = (Instant::now() + PATIENCE, node::LEVEL);
+        let line = format!("\natoll_feature_level {level}\n");
+        for (node, [.., http]) in self.ports.iter().enumerate() {
+            while !page(local(*http), "/metrics").is_ok_and(|it| it.contains(&line)) {
+                if Instant::now() > until {
+                    return Err(format!("node {} does not reach feature level {level}", node + 1));
+                }
+                std::thread::sleep(GLANCE);
+            }
+        }
+        Ok(())
+    }
+
     /// Starts a node that is down.
     pub(crate) fn launch(&mut self, node: usize) -> Result<(), Failure> {
         let failed = |error: std::io::Error| format!("cannot start node {}: {error}", node + 1);
@@ -136,7 +177,7 @@ impl Cluster {
         std::fs::write(&path, self.config(node)).map_err(failed)?;
         let log = self.dir.path().join(format!("node-{}.log", node + 1));
         let log = std::fs::File::options().create(true).append(true).open(log).map_err(failed)?;
-        let program = std::env::current_exe().map_err(failed)?;
+        let program = self.binary(node);
         let child = Command::new(program)
             .arg("serve")
             .arg("--config")
@@ -145,7 +186,7 @@ impl Cluster {
             .stdout(Stdio::null())
             .stderr(log)
             .spawn()
-            .map_err(failed)?;
+            .map_err(|error| format!("cannot start {}: {error}", program.display()))?;
         self.nodes[node] = Some(child);
         Ok(())
     }
@@ -178,6 +219,21 @@ impl Cluster {
             ));
         }
         Ok(())
+    }
+
+    /// SIGTERM; an error unless the node ends in order.
+    pub(crate) fn terminate(&mut self, node: usize) -> Result<(), Failure> {
+        self.signal(node, "-TERM")?;
+        let until = Instant::now() + PATIENCE;
+        let how = loop {
+            match self.ended(node)? {
+                Some(how) if how.success() => return Ok(()),
+                Some(how) => break format!("has ended ({how})"),
+                None if Instant::now() > until => break "does not end".into(),
+                None => std::thread::sleep(GLANCE),
+            }
+        };
+        Err(format!("after SIGTERM node {} {how}; it said:\n{}", node + 1, self.said(node)))
     }
 
     /// How the node ended, if it did so by itself; it is down then.
@@ -266,8 +322,11 @@ impl Cluster {
 
     /// SIGSTOP, or SIGCONT.
     pub(crate) fn pause(&mut self, node: usize, pause: bool) -> Result<(), Failure> {
+        self.signal(node, if pause { "-STOP" } else { "-CONT" })
+    }
+
+    fn signal(&self, node: usize, signal: &str) -> Result<(), Failure> {
         let Some(child) = &self.nodes[node] else { return Ok(()) };
-        let signal = if pause { "-STOP" } else { "-CONT" };
         let sent = Command::new("kill").arg(signal).arg(child.id().to_string()).status();
         sent.map_err(|error| format!("kill {signal}: {error}"))?;
         Ok(())
@@ -310,15 +369,14 @@ fn is(reply: &Reply, text: &str) -> bool {
 }
 
 fn ready(http: SocketAddr) -> bool {
-    use std::io::Read;
-    let ask = || -> std::io::Result<bool> {
-        let mut stream = std::net::TcpStream::connect_timeout(&http, Duration::from_secs(1))?;
-        stream.set_read_timeout(Some(Duration::from_secs(1)))?;
-        stream
-            .write_all(b"GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        Ok(answer.starts_with("HTTP/1.1 200"))
-    };
-    ask().unwrap_or(false)
+    page(http, "/readyz").is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
+}
+
+/// The whole answer, with its head.
+fn page(http: SocketAddr, path: &str) -> std::io::Result<String> {
+    let mut stream = std::net::TcpStream::connect_timeout(&http, Duration::from_secs(1))?;
+    stream.set_read_timeout(Some(Duration::from_secs(1)))?;
+    let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes())?;
+    std::io::read_to_string(stream)
 }

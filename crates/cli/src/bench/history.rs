@@ -14,6 +14,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
+    if args.upgrade_from.is_some() && !args.nemesis.contains(&Trouble::Restart) {
+        return Err("--upgrade-from: nodes are upgraded by --nemesis restart; add that".into());
+    }
     let mut cluster = None;
     let addresses = if args.addr.is_empty() {
         let started = Cluster::start(args, wires(args), disks(args))?;
@@ -49,12 +52,22 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     }
     if let Some(cluster) = cluster {
         let served = recorder.is_served_everywhere();
-        cluster.stop().and(served)?;
+        let upgraded = if args.upgrade_from.is_some() { upgraded(&cluster) } else { Ok(()) };
+        cluster.stop().and(served).and(upgraded)?;
     }
     if !args.nemesis.is_empty() && done.is_empty() {
         return Err("no fault had time to happen: give it more --seconds".into());
     }
     recorder.is_whole(&history)
+}
+
+fn upgraded(cluster: &Cluster) -> Result<(), Failure> {
+    if !cluster.is_upgraded() {
+        return Err("the upgrade had no time to end: give it more --seconds".into());
+    }
+    cluster.wait_raised()?;
+    out::line(format_args!("all nodes are upgraded, and at feature level {}", node::LEVEL));
+    Ok(())
 }
 
 /// Links cost time: only what cuts them needs them.

@@ -45,10 +45,16 @@ pub(crate) struct Program<'a> {
 
 fn lasts(trouble: Trouble) -> Duration {
     match trouble {
+        Trouble::Restart => Duration::ZERO,
         Trouble::Kill | Trouble::Pause | Trouble::Partition | Trouble::KillLeader => LASTS,
         Trouble::PauseLeader | Trouble::SlowDisk => LASTS_LONG,
         Trouble::SlowDisks | Trouble::HungDisks | Trouble::FullDisk => LASTS_LONG,
     }
+}
+
+/// Whose binary is exchanged, restart by restart. Each upgrade is taken back once, but for the last: that cannot be.
+fn rolling(nodes: usize, first: usize) -> impl Iterator<Item = usize> {
+    (0..3 * nodes - 2).map(move |restart| (first + restart / 3) % nodes)
 }
 
 /// Until it is over; the cluster is whole again afterwards.
@@ -57,6 +63,7 @@ pub(crate) fn run(cluster: &mut Cluster, program: Program<'_>) -> Result<Vec<Don
     let now = || u64::try_from(origin.elapsed().as_nanos()).unwrap_or(u64::MAX);
     let mut prng = Prng::new(seed).fork(99);
     let mut done = Vec::new();
+    let mut rolling = rolling(cluster.len(), Prng::new(seed).index(cluster.len()));
     while !troubles.is_empty() {
         let trouble = *prng.pick(troubles);
         if Instant::now() + REST + lasts(trouble) >= until {
@@ -64,11 +71,17 @@ pub(crate) fn run(cluster: &mut Cluster, program: Program<'_>) -> Result<Vec<Don
         }
         std::thread::sleep(REST);
         let node = match trouble {
-            Trouble::Kill | Trouble::Pause | Trouble::Partition => prng.index(cluster.len()),
+            Trouble::Restart if !cluster.is_upgraded() => rolling.next().expect("the last ends it"),
+            Trouble::Restart | Trouble::Kill | Trouble::Pause | Trouble::Partition => {
+                prng.index(cluster.len())
+            }
             _ => cluster.leader()?,
         };
         let what = match trouble {
             Trouble::SlowDisks | Trouble::HungDisks => trouble.name().into(),
+            Trouble::Restart if !cluster.is_upgraded() => {
+                format!("node {}: restarted as {}", node + 1, cluster.exchange(node).display())
+            }
             _ => format!("node {}: {}", node + 1, trouble.name()),
         };
         out::line(format_args!("  {what}"));
@@ -83,6 +96,7 @@ pub(crate) fn run(cluster: &mut Cluster, program: Program<'_>) -> Result<Vec<Don
 
 fn afflict(cluster: &mut Cluster, trouble: Trouble, node: usize) -> Result<(), Failure> {
     match trouble {
+        Trouble::Restart => cluster.terminate(node)?,
         Trouble::Kill | Trouble::KillLeader => cluster.kill(node)?,
         Trouble::Pause | Trouble::PauseLeader => cluster.pause(node, true)?,
         Trouble::Partition => cluster.isolate(node, true),
@@ -96,7 +110,7 @@ fn afflict(cluster: &mut Cluster, trouble: Trouble, node: usize) -> Result<(), F
     }
     std::thread::sleep(lasts(trouble));
     match trouble {
-        Trouble::Kill | Trouble::KillLeader => cluster.launch(node),
+        Trouble::Restart | Trouble::Kill | Trouble::KillLeader => cluster.launch(node),
         Trouble::Pause | Trouble::PauseLeader => cluster.pause(node, false),
         Trouble::Partition => {
             cluster.isolate(node, false);
@@ -145,3 +159,6 @@ fn end_by_full_disk(cluster: &mut Cluster, node: usize) -> Result<(), Failure> {
     out::line(format_args!("  node {} ended by SIGABRT and said: {last}", node + 1));
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;
