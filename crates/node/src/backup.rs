@@ -223,7 +223,11 @@ impl Node {
     /// Nothing rests on the hold, of which another leader would not know: the asker sees by `written` if it has held.
     fn export_hold(&mut self, now: Now, id: GroupId, millis: u64) -> Result<Reply, Reply> {
         let group = self.groups.get_mut(&id).ok_or_else(|| refused("no replica here"))?;
-        group.rounds.held_until = now.mono + Duration::from_millis(millis).min(LONGEST_HOLD);
+        let since = group.rounds.held_since.filter(|_| self.gathered.has(id)).unwrap_or(now.mono);
+        let wanted = now.mono + Duration::from_millis(millis).min(LONGEST_HOLD);
+        group.rounds.held_since = Some(since);
+        // However often it is asked, a round passes before the first writes meet their deadlines.
+        group.rounds.held_until = wanted.min(since + self.config.request_timeout * 3 / 5);
         let index = group.machine.applied();
         if millis > 0 {
             group.rounds.held_at = (index, group.machine.sum());

@@ -47,6 +47,12 @@ const PATIENCE: u32 = 5;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Gathered(BTreeMap<GroupId, Waiting>);
 
+impl Gathered {
+    pub(crate) fn has(&self, id: GroupId) -> bool {
+        self.0.contains_key(&id)
+    }
+}
+
 /// Those of one group, in the order in which they came.
 #[derive(Clone, Debug, Default)]
 struct Waiting {
@@ -71,6 +77,8 @@ pub(crate) struct Rounds {
     shortest: Option<Duration>,
     /// None begins before, for a backup. No timer ends that: requests that wait are sent again, which makes a turn.
     pub(crate) held_until: Instant,
+    /// Since when that has kept writes waiting, at most.
+    pub(crate) held_since: Option<Instant>,
     /// Where the state was when that was asked for, and its sum.
     pub(crate) held_at: (u64, u64),
     /// While a learner catches up.
@@ -231,6 +239,7 @@ impl Node {
         }
         let mut term = None;
         if let Some(group) = self.groups.get_mut(&id) {
+            group.rounds.held_since = None;
             match proposed {
                 Ok(_) => {
                     term = Some(group.raft.term());

@@ -255,11 +255,11 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
 
 impl Node {
     /// Whether the level in force does not allow yet what needs this one.
-    pub(crate) fn too_early(&self, needed: Option<(u16, &str)>) -> Option<Early> {
+    pub(crate) fn too_early(&self, now: Now, needed: Option<(u16, &str)>) -> Option<Early> {
         let (level, what) = needed.filter(|(level, _)| *level > self.level)?;
         let old: Vec<String> = self
             .started()
-            .filter(|node| self.level_of(*node) < level)
+            .filter(|node| self.level_of(now, *node) < level)
             .map(|node| node.to_string())
             .collect();
         if old.is_empty() {
@@ -280,9 +280,14 @@ impl Node {
         nodes.filter(move |(_, it)| !invited(it)).map(|(node, _)| node)
     }
 
-    /// What a member has said in its present life, or this node speaks.
-    fn level_of(&self, node: NodeId) -> u16 {
-        if node == self.identity.node { self.config.level } else { self.alive.level(node) }
+    /// What a member has said in its present life, or this node speaks. One that has fallen silent may come back as an
+    /// older binary. Not so at level 0: a new cluster would stay there for a founder that fails, and cannot replace it.
+    fn level_of(&self, now: Now, node: NodeId) -> u16 {
+        if node == self.identity.node {
+            return self.config.level;
+        }
+        let holds = self.level == 0 || self.alive.is_heard(now, node, self.lately());
+        if holds { self.alive.level(node) } else { 0 }
     }
 
     /// On the catalog's leader: raises the level to what all members speak.
@@ -290,7 +295,7 @@ impl Node {
         if !self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading()) {
             return;
         }
-        let common = self.started().map(|node| self.level_of(node)).min().unwrap_or(0);
+        let common = self.started().map(|node| self.level_of(now, node)).min().unwrap_or(0);
         let early = self.config.planted.is(Mutant::RaiseEarly);
         let level = if early { self.config.level } else { common };
         if level > self.catalog().level() {

@@ -108,6 +108,21 @@ impl Node {
         self.stop(Output::Dismissed, out);
     }
 
+    /// Founders that were struck out and emptied would found a second cluster beside their own. It stays at level 0 for
+    /// want of the founder who says so, and a real one has left that level. Nothing is noted: this may be a mix-up.
+    pub(crate) fn bygone(&mut self, out: &mut Effects<Node>) {
+        if self.level == 0 {
+            let (node, cluster) = (self.identity.node, &self.config.cluster);
+            let why = format!(
+                "cluster {cluster} runs at a founder's address, and has struck node {node} out: it is not founded \
+                 again. To join it, empty the folder (what was written here is not there), take `node` and \
+                 `[[join]]` out of the configuration, and say `atoll node join`. If that is another cluster, correct \
+                 the address or the name"
+            );
+            self.stop(Output::Stop(why), out);
+        }
+    }
+
     /// Whom this node speaks with. Until all founding nodes have registered, the configuration knows better.
     pub fn neighbours(&self) -> Neighbours {
         let me = self.identity.node;

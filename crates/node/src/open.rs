@@ -86,7 +86,8 @@ impl fmt::Display for OpenError {
             ),
             OpenError::Dismissed => f.write_str(
                 "this node was decommissioned or replaced: its number never comes back, and nothing in its folder is \
-                 needed any more. Emptied, the folder joins the cluster as a new node",
+                 needed any more. Emptied, the folder joins as a new node by `atoll node join`, without `node` and \
+                 `[[join]]` in the configuration",
             ),
             OpenError::Disowned(by) => write!(
                 f,

@@ -85,6 +85,14 @@ pub(crate) fn reachable(part: &Part, is_foreign: impl Fn(&str) -> bool) -> Resul
     }
 }
 
+/// Refuses a count of writes that no key reaches, and that further writes could overflow.
+pub(crate) fn countable(part: &Part) -> Result<(), Reply> {
+    match part.entry.version {
+        ..0x4000_0000_0000_0000 => Ok(()),
+        count => Err(refused(format_args!("a key is said to have been written {count} times"))),
+    }
+}
+
 impl Keys {
     /// Whether only a part of a backup is here.
     pub(crate) fn is_partial(&self, planted: Planted) -> bool {

@@ -13,7 +13,7 @@ use crate::shard::{Company, Parts, Served, Shard, Turns};
 use crate::tables::{TableThread, Tables};
 use crate::tls::Tls;
 use crate::{client, clock, etcd, http, peer, scrub};
-use node::{Event, Invitation, Neighbours, Request};
+use node::{Event, Invitation, Neighbours};
 use protocol::Host;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -334,8 +334,9 @@ fn run<P: Served, J: Journal>(
         shard.links.follow(opened.neighbours);
         let told = Rc::clone(&shard);
         tokio::task::spawn_local(async move {
-            told.links.dismissed.notified().await;
-            told.ask(Request::Dismissed).await;
+            loop {
+                told.ask(told.links.verdicts.next().await).await;
+            }
         });
         let sockets = sockets(listeners)
             .map_err(|e| StartError::Machine("hand a socket to the runtime", e))?;

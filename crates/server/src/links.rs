@@ -4,7 +4,7 @@ use crate::greeting::{Identity, Known};
 use crate::outbound::Outbound;
 use crate::peer;
 use crate::tls::Tls;
-use node::Neighbours;
+use node::{Neighbours, Request};
 use protocol::{Host, Protocol};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -18,14 +18,30 @@ use tokio::task::AbortHandle;
 pub(crate) struct Links {
     pub(crate) identity: Rc<Identity>,
     pub(crate) tls: Option<Rc<Tls>>,
-    /// Another node says that this one was struck out.
-    pub(crate) dismissed: Rc<Notify>,
+    pub(crate) verdicts: Rc<Verdicts>,
     rng: Prng,
     all: RefCell<BTreeMap<NodeId, Link>>,
     /// Numbers below this one were given out.
     next: Cell<u64>,
     /// The newest link that each peer dialed; told when a newer one takes over, or when it is a peer no more.
     inbound: RefCell<BTreeMap<NodeId, Rc<Notify>>>,
+}
+
+/// What peers that are dialed say of this node.
+#[derive(Debug, Default)]
+pub(crate) struct Verdicts {
+    pub(crate) dismissed: Notify,
+    pub(crate) bygone: Notify,
+}
+
+impl Verdicts {
+    /// The next, as the core is told of it.
+    pub(crate) async fn next(&self) -> Request {
+        tokio::select! {
+            () = self.dismissed.notified() => Request::Dismissed,
+            () = self.bygone.notified() => Request::Bygone,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -47,9 +63,9 @@ impl Drop for Link {
 
 impl Links {
     pub(crate) fn new(identity: Identity, tls: Option<Rc<Tls>>, rng: Prng) -> Links {
-        let (dismissed, inbound) = (Rc::default(), RefCell::default());
+        let (verdicts, inbound) = (Rc::default(), RefCell::default());
         let (identity, all, next) = (Rc::new(identity), RefCell::default(), Cell::default());
-        Links { identity, tls, dismissed, rng, all, next, inbound }
+        Links { identity, tls, verdicts, rng, all, next, inbound }
     }
 
     /// These are the others from now on. Links to nodes that are where they were stay as they are.
@@ -75,7 +91,7 @@ impl Links {
         let dialer = (!address.is_empty()).then(|| {
             let identity = (Rc::clone(&self.identity), self.tls.clone());
             let rng = self.rng.fork(node.0);
-            let to = (Rc::clone(&to), Rc::clone(&self.dismissed));
+            let to = (Rc::clone(&to), Rc::clone(&self.verdicts));
             let dialer = peer::dial(address.clone(), to, identity, rng);
             tokio::task::spawn_local(dialer).abort_handle()
         });

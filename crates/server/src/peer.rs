@@ -2,7 +2,7 @@
 //! from each, on which it listens. A link that goes down loses what was under way; nothing is sent twice.
 
 use crate::greeting::{GREETING, Greeting, Identity, MESSAGE, Refusal};
-use crate::links::Links;
+use crate::links::{Links, Verdicts};
 use crate::lobby::Lobby;
 use crate::outbound::Outbound;
 use crate::shard::{Served, Shard};
@@ -16,7 +16,6 @@ use std::rc::Rc;
 use stdx::{Duration, NodeId, Prng};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
 use tokio::time::timeout;
 use wire::frame::{FrameError, FrameReader};
 use wire::{Wire, WireError};
@@ -56,6 +55,8 @@ pub(crate) enum LinkError {
     Refused(String),
     /// And all others would: it was struck out of the cluster.
     Dismissed,
+    /// The same, if the peer is of this node's cluster.
+    Bygone,
     /// The other side of a dialed link spoke after its welcome.
     OutOfTurn,
     /// A newer link from the same peer took over.
@@ -74,6 +75,9 @@ impl fmt::Display for LinkError {
             LinkError::Refuses(why) => write!(f, "refused: {why}"),
             LinkError::Refused(why) => write!(f, "the peer refused this node: {why}"),
             LinkError::Dismissed => f.write_str("this node was struck out of the cluster"),
+            LinkError::Bygone => {
+                f.write_str("the peer's cluster has struck out a node of this number")
+            }
             LinkError::OutOfTurn => f.write_str("the peer spoke on a link it only listens on"),
             LinkError::Replaced => f.write_str("a newer link took over, or it is a peer no more"),
         }
@@ -83,7 +87,7 @@ impl fmt::Display for LinkError {
 impl LinkError {
     /// Whether a dialer was refused, by name or by TLS.
     fn needs_an_operator(&self) -> bool {
-        matches!(self, LinkError::Refused(_))
+        matches!(self, LinkError::Refused(_) | LinkError::Bygone)
             || matches!(self, LinkError::Io(it) if it.kind() == io::ErrorKind::InvalidData)
     }
 }
@@ -98,7 +102,7 @@ impl From<io::Error> for LinkError {
 /// reached is dialed as soon as it dials: if it has forgotten a promise, it must hear so while it is on probation.
 pub(crate) async fn dial(
     address: String,
-    (to, dismissed): (Rc<Outbound>, Rc<Notify>),
+    (to, verdicts): (Rc<Outbound>, Rc<Verdicts>),
     (identity, tls): (Rc<Identity>, Option<Rc<Tls>>),
     mut rng: Prng,
 ) {
@@ -125,8 +129,10 @@ pub(crate) async fn dial(
             Err(error) => error,
         };
         to.disconnected();
-        if matches!(ended, LinkError::Dismissed) {
-            dismissed.notify_one();
+        match ended {
+            LinkError::Dismissed => verdicts.dismissed.notify_one(),
+            LinkError::Bygone => verdicts.bygone.notify_one(),
+            _ => {}
         }
         // A peer that is down for an hour gets one line, not one for each attempt; nor for each time of day.
         let reason = ended.to_string();
@@ -172,6 +178,7 @@ async fn connect(
             Greeting::Welcome => Ok(stream),
             Greeting::Refused { reason } => Err(LinkError::Refused(reason)),
             Greeting::Dismissed => Err(LinkError::Dismissed),
+            Greeting::Bygone => Err(LinkError::Bygone),
             Greeting::Hello { .. } => Err(LinkError::OutOfTurn),
         }
     };
@@ -305,6 +312,7 @@ async fn greeted(stream: TcpStream, links: &Links) -> Result<(NodeId, Stream), L
         Err(refusal) => {
             let answer = match &refusal {
                 Refusal::Struck(_) => Greeting::Dismissed,
+                Refusal::Bygone(_) => Greeting::Bygone,
                 refusal => Greeting::Refused { reason: refusal.to_string() },
             };
             say(&mut stream, &answer).await?;

@@ -30,10 +30,10 @@ pub(crate) fn partitions(client: &mut Client, keyspace: &str) -> Result<Partitio
     Ok(Partitions { names, cut, between, epoch: shown.number("epoch").ok() })
 }
 
-/// What a contract says of partitions.
+/// What the canonical text of a contract says of partitions. Bounds and zones may be named like clauses.
 pub(crate) fn cut_of(contract: &str) -> &str {
-    let from = contract.find("PARTITIONS").unwrap_or(0);
-    let to = contract.find(" TABLE").unwrap_or(contract.len());
+    let from = contract.find(" PARTITIONS ").map_or(0, |blank| blank + 1);
+    let to = contract.find(&format!(" TABLE {}", table_of(contract))).unwrap_or(contract.len());
     contract.get(from..to).unwrap_or_default()
 }
 

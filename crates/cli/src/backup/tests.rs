@@ -161,3 +161,13 @@ fn a_cluster_is_known_again_whichever_nodes_have_come_and_gone() {
         assert_eq!(origin(now).differs_from(&origin(earlier)), differs, "{earlier}, then {now}");
     }
 }
+
+#[test]
+fn bounds_and_zones_that_look_like_clauses_do_not_end_the_cut() {
+    for bound in ["m", "TABLE_c", "PARTITIONS_"] {
+        let cut = format!("PARTITIONS 2 PARTITION BY range AT {bound}");
+        let clauses = format!("REPLICATION raft N=3 WITNESS=PARTITIONS {cut} ZONE TABLE_");
+        let contract = node::contract::parse(&clauses.split(' ').collect::<Vec<_>>(), 3).unwrap();
+        assert_eq!(super::parts::cut_of(&contract.to_string()), cut);
+    }
+}

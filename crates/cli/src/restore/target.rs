@@ -9,10 +9,12 @@ use crate::client::{Client, Fields};
 use crate::{Failure, out};
 use node::Replay;
 use std::time::{Duration, Instant};
-use wire::resp::Reply;
+use wire::resp::{ProtocolError, Reply};
 
 /// How long an argument is at most: the least `max-value` there is.
 const PART: usize = 1 << 10;
+const TOO_LONG: &str = "a value is too long for this cluster: raise `max-value` on every node and run it again, or \
+                        give up with --abandon";
 /// How long to go on asking a cluster that does not answer.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -255,6 +257,9 @@ impl<'a> Target<'a> {
         loop {
             let why = match self.client.answer(&words) {
                 Ok(Reply::Error(text)) => {
+                    if text.ends_with(&ProtocolError::TooBigCommand.to_string()) {
+                        return Err(format!("keyspace {name}: {TOO_LONG}"));
+                    }
                     let later = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
                     if !later.iter().any(|word| text.starts_with(word)) {
                         return Err(text);

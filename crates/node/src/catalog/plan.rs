@@ -209,6 +209,12 @@ impl Catalog {
                     return None; // It is about to start.
                 }
                 let heir = heir.filter(|heir| loads.contains_key(heir));
+                let is_home = |node: &NodeId| self.is_at_home(contract, &[*node], None);
+                let was_last = self.is_at_home(contract, &[node], witness)
+                    && !self.is_at_home(contract, &to, witness);
+                if was_last && loads.keys().any(|it| is_home(it) && !from.contains(it)) {
+                    loads.retain(|target, _| is_home(target));
+                }
                 to.push(heir.or_else(|| self.register.roomiest(loads, &to, contract))?);
             }
             self.admit_move(&partition.name, &to).ok()?;
@@ -257,7 +263,7 @@ impl Catalog {
             idle.find_map(|(_, target)| {
                 let uneven = |it: &Keyspace| of(it, *target).saturating_sub(of(it, *source));
                 let may_go = by_zone.entry(self.register.zone(*target)).or_insert_with(|| {
-                    here.iter().filter(|it| self.keeps_zones(**it, *source, *target)).collect()
+                    here.iter().filter(|it| self.keeps_zones(it.1, *source, *target)).collect()
                 });
                 let fit = may_go.iter().filter(|it| left.admits(***it, *source, *target));
                 let could = fit.filter_map(|(keyspace, it)| {
@@ -321,7 +327,8 @@ impl Catalog {
         target: NodeId,
     ) -> Option<Planned> {
         let holds = |node| partition.replica_on(node).is_some();
-        let is_witness = keyspace.contract.witness_of(&partition.members) == Some(source);
+        let witness = keyspace.contract.witness_of(&partition.members);
+        let is_witness = witness == Some(source);
         if !holds(source) || holds(target) || !self.may_host(target, &keyspace.contract, is_witness)
         {
             return None;
@@ -332,23 +339,24 @@ impl Catalog {
         }
         let instead = |node: &NodeId| if *node == source { target } else { *node };
         let to: Vec<NodeId> = from.iter().map(instead).collect();
-        Some(Planned { name: partition.name.clone(), from, to })
+        let leaves_home = self.is_at_home(&keyspace.contract, &from, witness)
+            && !self.is_at_home(&keyspace.contract, &to, witness.as_ref().map(instead));
+        (!leaves_home).then(|| Planned { name: partition.name.clone(), from, to })
     }
 
-    /// Whether a partition would be in as many zones on `target` instead of `source`, and still in that of its leaders.
-    fn keeps_zones(
-        &self,
-        (keyspace, partition): (&Keyspace, &Partition),
-        source: NodeId,
-        target: NodeId,
-    ) -> bool {
+    /// Whether a partition would be in as many zones on `target` instead of `source`.
+    fn keeps_zones(&self, partition: &Partition, source: NodeId, target: NodeId) -> bool {
         let from = nodes(partition);
         let to: Vec<NodeId> =
             from.iter().copied().filter(|it| *it != source).chain([target]).collect();
-        let (before, after) = (self.register.zones(&from), self.register.zones(&to));
-        let home = keyspace.contract.zone.as_deref().map(|zone| (zone, None));
-        after.len() >= before.len()
-            && home.is_none_or(|it| after.contains(&it) || !before.contains(&it))
+        self.register.zones(&to).len() >= self.register.zones(&from).len()
+    }
+
+    /// Whether one of these nodes could lead the partition in the zone of its leaders; `witness` could not.
+    fn is_at_home(&self, contract: &Contract, nodes: &[NodeId], witness: Option<NodeId>) -> bool {
+        let home = contract.zone.as_deref().map(|zone| (zone, None));
+        let mut full = nodes.iter().filter(|node| Some(**node) != witness);
+        home.is_some() && full.any(|node| self.register.zone(*node) == home)
     }
 }
 

@@ -24,7 +24,7 @@ impl Node {
     ) -> Result<(), Reply> {
         let is_forced = args.len() > 3;
         let needed = if is_forced { crate::level::DROP_WITHOUT } else { crate::level::DROP };
-        if let Some(early) = self.too_early(Some(needed)) {
+        if let Some(early) = self.too_early(now, Some(needed)) {
             return self.refresh_or(now, id, args, early, out);
         }
         let name = text(args.get(2));

@@ -112,7 +112,7 @@ impl Node {
             let (name, contract) = self.declarable(&args, 3)?;
             restorable(&contract)?;
             let needed = crate::level::needed(&contract, self.holders());
-            if let Some(early) = self.too_early(needed.or(Some(crate::level::RESTORE))) {
+            if let Some(early) = self.too_early(now, needed.or(Some(crate::level::RESTORE))) {
                 return self.refresh_or(now, id, args, early, out);
             }
             let change = Change::CreateSealed { name: name.clone(), contract };
@@ -194,7 +194,7 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if let Some(early) = self.too_early(Some((1, "a rebuild"))) {
+        if let Some(early) = self.too_early(now, Some((1, "a rebuild"))) {
             return self.refresh_or(now, id, args, early, out);
         }
         let name = String::from_utf8_lossy(args.get(2)).into_owned();
@@ -238,7 +238,7 @@ impl Node {
             let (index, term, tail) = (number(&args, 4)?, number(&args, 5)?, number(&args, 6)?);
             Export::Log { after: Place { index, term, tail }, upto: number(&args, 7)? }
         } else if args.is(2, "hold") && args.len() == 5 {
-            if let Some(early) = self.too_early(Some((6, "a backup of one moment"))) {
+            if let Some(early) = self.too_early(now, Some((6, "a backup of one moment"))) {
                 return self.refresh_or(now, id, args, early, out);
             }
             Export::Hold { millis: number(&args, 4)? }
@@ -310,11 +310,14 @@ impl Node {
         let catalog = self.catalog();
         let others = catalog.iter().filter(|it| seq == 0 && it.name != keyspace);
         let mut fences: Vec<_> = others.map(|it| (it.name.clone(), it.epoch)).collect();
-        if self.level >= SEAL.0 && catalog.is_sealed(keyspace) {
-            let is_foreign = |name: &str| name != keyspace && catalog.get(name).is_some();
-            // What cannot be read is refused by the group.
-            let mut parts = data::entries(chunk).into_iter().flatten().map_while(Result::ok);
-            parts.try_for_each(|part| crate::restore::reachable(&part, is_foreign))?;
+        let is_sealed = self.level >= SEAL.0 && catalog.is_sealed(keyspace);
+        let is_foreign = |name: &str| is_sealed && name != keyspace && catalog.get(name).is_some();
+        // What cannot be read is refused by the group.
+        for part in data::entries(chunk).into_iter().flatten().map_while(Result::ok) {
+            crate::restore::reachable(&part, is_foreign)?;
+            crate::restore::countable(&part)?;
+        }
+        if is_sealed {
             fences.push((CLOSED.into(), catalog.epoch));
         }
         Ok(fences)

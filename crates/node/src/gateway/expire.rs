@@ -2,6 +2,7 @@
 
 use super::{Busy, Counters, Op, What};
 use crate::api::ConnId;
+use crate::group::Group;
 use crate::message::GroupId;
 use crate::quorum::Fate;
 use crate::state::{Node, Timer};
@@ -207,6 +208,18 @@ impl Node {
         counted.map(|it| it.quorum(now)).is_some_and(|(heard, _, needs)| heard < needs)
     }
 
+    /// As [`Group::quorum`], for people. A replica without a leader hears only itself: where its node hears too few
+    /// voters as well, those are counted.
+    pub(super) fn quorum_told(&self, now: Now, group: &Group) -> (usize, usize, usize) {
+        let (heard, of, needs) = group.quorum(now);
+        let is_up =
+            |node| node == self.identity.node || self.alive.is_heard(now, node, self.lately());
+        let members = group.info.keyspace.members.iter();
+        let up =
+            members.filter(|(id, node)| group.raft.voters().contains(*id) && is_up(*node)).count();
+        (if up < needs { heard.max(up) } else { heard }, of, needs)
+    }
+
     /// Which keyspace lacks which quorum.
     fn no_quorum(&self, now: Now, group: GroupId) -> String {
         let name = if group == crate::catalog::CATALOG_GROUP {
@@ -224,7 +237,7 @@ impl Node {
         if self.is_stalled(now, group) {
             return format!("no quorum: too many disks of keyspace {name} do not sync");
         }
-        let seen = self.groups.get(&group).map(|group| (group.leader_node(), group.quorum(now)));
+        let seen = self.groups.get(&group).map(|it| (it.leader_node(), self.quorum_told(now, it)));
         match seen {
             Some((_, (heard, of, needs))) if self.lacks_quorum(now, group) => {
                 format!("no quorum: keyspace {name} has {heard} of {of}, needs {needs}")

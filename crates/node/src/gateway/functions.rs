@@ -96,7 +96,7 @@ impl Node {
                 return Ok(());
             }
         };
-        if let Some(early) = self.too_early(Some(crate::level::FUNCTIONS)) {
+        if let Some(early) = self.too_early(now, Some(crate::level::FUNCTIONS)) {
             return self.refresh_or(now, id, args, early, out);
         }
         self.change_catalog(now, id, (args, reply), change, out)

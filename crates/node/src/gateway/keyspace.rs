@@ -24,7 +24,8 @@ impl Node {
         let fresh = self.gateway.conns[&id].fresh;
         if args.is(1, "create") && args.len() >= 3 {
             let (name, contract) = self.declarable(&args, 2)?;
-            if let Some(early) = self.too_early(crate::level::needed(&contract, self.holders())) {
+            let needed = crate::level::needed(&contract, self.holders());
+            if let Some(early) = self.too_early(now, needed) {
                 return self.refresh_or(now, id, args, early, out);
             }
             self.declare(now, id, (name, Some(contract)), vec![args], out);

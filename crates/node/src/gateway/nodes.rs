@@ -32,7 +32,7 @@ impl Node {
     ) -> Result<(), Reply> {
         if args.is(1, "join") && args.len() == 3 {
             let newcomer = self.newcomer(&args)?;
-            if let Some(early) = self.too_early(Some(crate::level::NODES)) {
+            if let Some(early) = self.too_early(now, Some(crate::level::NODES)) {
                 return self.refresh_or(now, id, args, early, out);
             }
             let Newcomer { disk, address, zone, replaces, .. } = newcomer;

@@ -205,7 +205,7 @@ impl Node {
         let conn = self.conn(id);
         conn.only_listens(spec, &args)?;
         if spec.level > self.level
-            && let Some(early) = self.too_early(Some((spec.level, &spec.name.to_uppercase())))
+            && let Some(early) = self.too_early(now, Some((spec.level, &spec.name.to_uppercase())))
         {
             return self.refresh_or(now, id, args, early, out);
         }
@@ -348,7 +348,7 @@ impl Node {
         (args, needed): (Args, Option<(u16, &str)>),
         out: &mut Effects<Node>,
     ) -> Result<Option<Args>, Reply> {
-        if let Some(early) = self.too_early(needed) {
+        if let Some(early) = self.too_early(now, needed) {
             return self.refresh_or(now, id, args, early, out).map(|()| None);
         }
         if core::mem::take(&mut self.conn(id).fresh) {

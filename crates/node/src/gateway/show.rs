@@ -118,7 +118,7 @@ impl Node {
         rows.extend(damaged(partition).map(|nodes| row("damaged", nodes)));
         rows.extend(self.progress(partition).map(|text| row("move", text)));
         if let Some(group) = self.groups.get(&partition.group) {
-            let (heard, of, needs) = group.quorum(now);
+            let (heard, of, needs) = self.quorum_told(now, group);
             rows.push(("term".into(), Reply::int(group.raft.term())));
             rows.push(("applied".into(), Reply::int(group.machine.applied())));
             if let Some(ahead) = group.machine.ahead_of(now.wall).map(|it| it.as_secs()) {

@@ -61,6 +61,7 @@ fn a_user_is_told_by_its_rules() {
         ("%X~a", "Syntax error"),
         ("xyz", "Syntax error"),
         ("~a b", "Syntax error"),
+        ("+select|0 +@all", "Syntax error"),
         ("", "Syntax error"),
         (")", "Syntax error"),
         ("(on)", "Syntax error"),

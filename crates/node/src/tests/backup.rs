@@ -534,6 +534,41 @@ fn a_hold_keeps_writes_back_for_a_second_at_most_and_keys_expire_meanwhile() {
     assert!(hold(&mut trio)[1] > after[0]);
 }
 
+#[test]
+fn holds_that_follow_each_other_let_writes_pass_before_their_deadlines() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["SET n 0"]);
+    for done in ["0", "1"] {
+        let hold = |trio: &mut Trio, times| {
+            for _ in 0..times {
+                trio.run(0, 1, &["ATOLL BACKUP HOLD default 1000"]);
+                trio.turns(300);
+            }
+        };
+        hold(&mut trio, 12); // While nobody waits.
+        let commands = vec![["INCR", "n"].iter().collect()];
+        trio.ask(1, Request::Commands { conn: ConnId(2), commands });
+        hold(&mut trio, 8);
+        assert_eq!(trio.run(2, 1, &["GET n"]), format!("$1 {done}"));
+        hold(&mut trio, 3);
+        assert_ne!(trio.run(2, 1, &["GET n"]), format!("$1 {done}"));
+    }
+}
+
+#[test]
+fn a_count_of_writes_that_would_overflow_is_not_restored() {
+    let mut trio = Trio::new();
+    trio.run(0, 1, &["SET a 1"]);
+    trio.turns(2_000);
+    let entry = trio.group(0).machine.keys().unwrap().db.entry(b"a").cloned();
+    let entry = data::Entry { version: u64::MAX, ..entry.unwrap() };
+    let part = data::Part { key: b"a"[..].into(), entry, goes_on: false };
+    let chunk = [crate::no_keys(), wire::encode(&part)].concat();
+    let words = "ATOLL RESTORE CHUNK default 9 0 1".split(' ').map(str::as_bytes);
+    let said = trio.run_all(0, ConnId(1), vec![words.chain([&chunk[..]]).collect()]);
+    assert!(said.contains("written 18446744073709551615 times"), "{said}");
+}
+
 /// Until its last part a long collection is no key, and the table looks empty.
 #[test]
 fn a_snapshot_in_the_middle_of_the_first_value_keeps_what_has_come_of_it() {

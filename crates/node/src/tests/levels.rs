@@ -85,3 +85,41 @@ fn a_level_never_falls() {
     }
     assert_eq!(trio.levels(), [LEVEL; 3]);
 }
+
+/// Whoever leads the catalog.
+#[test]
+fn a_node_that_is_down_to_be_taken_back_holds_the_level() {
+    for (back, last) in [(0, 1), (1, 2), (2, 0), (1, 0), (2, 1), (0, 2)] {
+        let mut trio = Trio::with(256 << 10, |n| Config { level: LEVEL - 1, ..config(n) });
+        let start = |trio: &mut Trio, n, level| {
+            trio.start_as(n, trio.disk(n), level);
+            trio.turns(2_000);
+        };
+        trio.turns(1_000);
+        for n in [3 - back - last, back] {
+            start(&mut trio, n, LEVEL);
+        }
+        trio.cut = Some(NodeId(back as u64 + 1));
+        trio.turns(2_000);
+        start(&mut trio, last, LEVEL);
+        trio.cut = None;
+        start(&mut trio, back, LEVEL - 1);
+        assert_eq!((trio.levels(), trio.stops.len()), (vec![LEVEL - 1; 3], 0));
+        start(&mut trio, back, LEVEL);
+        assert_eq!(trio.levels(), [LEVEL; 3]);
+    }
+}
+
+#[test]
+fn only_a_cluster_that_has_not_met_all_its_founders_believes_that_it_is_bygone() {
+    let mut trio = Trio { cut: Some(NodeId(3)), ..Trio::new() };
+    assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
+    trio.ask(1, Request::Bygone);
+    trio.turns(100);
+    assert!(matches!(&trio.stops[..], [(1, why)] if why.contains("has struck node 2 out")));
+    trio.start_as(1, trio.disk(1), LEVEL); // It was a mix-up.
+    trio.cut = None;
+    trio.turns(2_000);
+    trio.ask(1, Request::Bygone);
+    assert_eq!((trio.run(1, 1, &["INCR a"]), trio.stops.len()), (":2".into(), 1));
+}

@@ -262,6 +262,7 @@ fn is_command(what: &str) -> Result<bool, &'static str> {
         Some(_) if container => Err("Allowing first-arg of a subcommand is not supported"),
         Some(_) => Ok(false),
         None if container => Ok(data::subcommand(spec, sub.as_bytes()).is_some()),
-        None => Ok(!sub.is_empty()),
+        // With a blank, its line in ACL LIST would be that of other rules, which a restore would grant.
+        None => Ok(!self::name(sub.as_bytes())?.is_empty()),
     }
 }

@@ -122,7 +122,9 @@ impl Protocol for Core {
                     self.command(now, conn, args, out);
                 }
             }
-            Input::Request(Request::Table(_) | Request::Dismissed) => unreachable!("never asked"),
+            Input::Request(Request::Table(_) | Request::Dismissed | Request::Bygone) => {
+                unreachable!("never asked")
+            }
             Input::Deadline => {
                 let (due, late) = self.late.iter().partition(|(at, _)| *at <= now.mono);
                 self.late = late;

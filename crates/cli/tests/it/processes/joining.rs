@@ -112,6 +112,31 @@ fn until(
     }
 }
 
+/// They are a majority of the founders, and would serve an empty cluster at their old addresses.
+#[test]
+fn founders_that_were_taken_out_and_emptied_found_no_second_cluster() {
+    let mut cluster = Cluster::start("");
+    assert_eq!(cluster.client(1).text("SET k precious"), "OK");
+    for founder in [2, 3] {
+        cluster.join();
+        atoll_node(&cluster, 1, &["decommission", &founder.to_string()]);
+        assert!(cluster.process(founder).ended().success());
+        cluster.forget(founder);
+        std::fs::remove_dir_all(cluster.folder(founder)).expect("it has a folder");
+    }
+    for _ in 0..2 {
+        [2, 3].into_iter().for_each(|founder| cluster.launch(founder));
+        for founder in [2, 3] {
+            assert!(!cluster.process(founder).ended().success());
+            let last = cluster.process(founder).err_to_the_end();
+            assert!(last.contains("it is not founded again"), "{last}");
+            cluster.forget(founder);
+        }
+    }
+    assert_eq!(cluster.client(1).text("GET k"), "precious");
+    cluster.terminate();
+}
+
 /// Five nodes under load: a sixth joins, one is killed, one is taken out, and what is left is spread evenly. No client
 /// is told anything worse than to ask again, and what all saw together is linearizable.
 #[test]

@@ -169,3 +169,41 @@ fn no_more_is_planned_for_a_node_than_its_disk_holds() {
         assert_eq!((plan.len(), rest.is_some()), (3, waits), "{zones:?}");
     }
 }
+
+#[test]
+fn a_witness_does_not_keep_a_partition_in_the_zone_of_its_leaders() {
+    for (zones, change) in [
+        (&["e", "e", "w", "w", "t"][..], NodeChange::Balance { wanted: true }),
+        (&["e", "e", "w", "w", "w", "e"], NodeChange::Balance { wanted: true }),
+        (&["e", "e", "w", "w", "w", "e"], NodeChange::Leave { node: NodeId(1), heir: None }),
+    ] {
+        let mut catalog = catalog(zones, 1);
+        let contract = crate::contract::parse(&["REPLICATION raft N=3 WITNESS ZONE e"], 3).unwrap();
+        for name in (0..8).map(|i| format!("k{i}")) {
+            let create = Change::Create { name: name.clone(), contract: contract.clone() };
+            let Changed::Announced(epoch) = catalog.change(create) else { panic!("not announced") };
+            catalog.change(Change::Activate { name: name.clone(), epoch });
+            // Where the witness is depends on where it was.
+            for to in [[1, 4, 5], [1, 4, 3], [1, 3, 2]] {
+                catalog.announce_move(&name, &to.map(NodeId));
+                catalog.end_move(&name, catalog.epoch, false);
+            }
+        }
+        let homes = |catalog: &Catalog| -> Vec<[bool; 2]> {
+            let declared = catalog.partitions().filter(|(it, _)| it.name != "default");
+            let kinds = declared.map(|(_, it)| {
+                let home = it.members.iter().filter(|(_, node)| zones[node.0 as usize - 1] == "e");
+                [false, true]
+                    .map(|kind| home.clone().any(|(id, _)| contract.is_witness(*id) == kind))
+            });
+            kinds.collect()
+        };
+        assert!(homes(&catalog).contains(&[true, true]), "{:?}", homes(&catalog));
+        let before = homes(&catalog);
+        catalog.change(Change::Nodes(change));
+        let plan = catalog.planned(ALL, &Room::default()).0;
+        carried_out(&mut catalog, &plan);
+        let kept = before.iter().zip(homes(&catalog)).all(|([was, _], [is, _])| is || !was);
+        assert!(kept && !plan.is_empty(), "{zones:?}: {plan:?}");
+    }
+}
