@@ -57,6 +57,7 @@ pub(crate) struct Config {
     pub(crate) disk_reserve: Option<u64>,
     pub(crate) snapshot_bytes: u64,
     pub(crate) test_brake: Option<PathBuf>,
+    pub(crate) found_at_once: bool,
     pub(crate) transfer_rate: u64,
     /// 0: no limit.
     pub(crate) memory: u64,
@@ -162,6 +163,8 @@ struct File {
     #[serde(default, deserialize_with = "size")]
     snapshot_bytes: Option<u64>,
     test_brake: Option<PathBuf>,
+    #[serde(default)]
+    found_at_once: bool,
     #[serde(default, deserialize_with = "size")]
     transfer_rate: Option<u64>,
     #[serde(default, deserialize_with = "memory")]
@@ -205,7 +208,6 @@ impl Config {
             contract::check_zone(zone.get_ref()).map_err(|e| source.at(zone, e.message))?;
         }
         let contract = read.default_contract.map(|words| source.contract(&words, read.join.len()));
-        let default_contract = contract.transpose()?;
         let max_value = read.max_value.map_or(Ok(nodes::MAX_VALUE), usize::try_from);
         Ok(Config {
             cluster: cluster.into_inner(),
@@ -219,7 +221,7 @@ impl Config {
             seed: read.seed,
             address,
             zone: read.zone.map(Spanned::into_inner).unwrap_or_default(),
-            default_contract,
+            default_contract: contract.transpose()?,
             detector: read.detector,
             replace_after: read.replace_after,
             rebalance: read.rebalance.unwrap_or(true),
@@ -236,6 +238,7 @@ impl Config {
             disk_reserve: read.disk_reserve,
             snapshot_bytes: read.snapshot_bytes.unwrap_or(nodes::SNAPSHOT_BYTES),
             test_brake: read.test_brake,
+            found_at_once: read.found_at_once,
             transfer_rate: read.transfer_rate.unwrap_or(nodes::TRANSFER_RATE),
             memory: read.memory.unwrap_or(0),
             sizes: node::Sizes {

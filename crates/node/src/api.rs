@@ -57,8 +57,8 @@ pub enum Request {
     },
     /// Another node of the cluster says that this one was struck out.
     Dismissed,
-    /// So says the node at a peer's address, which may be of another cluster of this name.
-    Bygone,
+    /// At a peer's address runs a cluster of this name that has no such node.
+    Unwanted,
     /// The node is about to be stopped: others are to lead what it leads ([`crate::Node::is_resigning`]).
     Resign,
     /// No more commands will come: clients that wait for an element are told to go elsewhere.

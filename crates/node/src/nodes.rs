@@ -108,16 +108,16 @@ impl Node {
         self.stop(Output::Dismissed, out);
     }
 
-    /// Founders that were struck out and emptied would found a second cluster beside their own. It stays at level 0 for
-    /// want of the founder who says so, and a real one has left that level. Nothing is noted: this may be a mix-up.
-    pub(crate) fn bygone(&mut self, out: &mut Effects<Node>) {
-        if self.level == 0 {
+    /// Founders that were struck out and emptied, or were added to the list later, would found a second cluster beside
+    /// the first. It stays at level 0 for want of the founder who says so, and a real one has left that level. Nothing
+    /// is noted: this may be a mix-up.
+    pub(crate) fn unwanted(&mut self, out: &mut Effects<Node>) {
+        if self.level == 0 && !self.config.members.is_empty() {
             let (node, cluster) = (self.identity.node, &self.config.cluster);
             let why = format!(
-                "cluster {cluster} runs at a founder's address, and has struck node {node} out: it is not founded \
-                 again. To join it, empty the folder (what was written here is not there), take `node` and \
-                 `[[join]]` out of the configuration, and say `atoll node join`. If that is another cluster, correct \
-                 the address or the name"
+                "cluster {cluster} runs at a founder's address, and has no node {node}: it is not founded again. To \
+                 join it, empty the folder (what was written here is not there), take `node` and `[[join]]` out of \
+                 the configuration, and say `atoll node join`. Else compare `cluster` and `[[join]]` of all founders"
             );
             self.stop(Output::Stop(why), out);
         }
@@ -146,8 +146,22 @@ impl Node {
         known.is_some_and(|it| !it.is_empty() && *it != self.config.reached().peer)
     }
 
-    /// Whether that may be so: it would not know of a wrong address that it has told them in its last life, or when it
-    /// asked to join. And newcomers have none of a founder that was away when the first of them came.
+    /// Whether it has moved to another member's address, and the catalog has no majority without the two: their folders
+    /// were probably swapped. Said, it would be committed only when that is undone, and could never be corrected.
+    fn is_misplaced(&self) -> bool {
+        let (me, here) = (self.identity.node, &self.config.reached().peer);
+        let voters = self.groups[&CATALOG_GROUP].raft.voters();
+        let is_needed = |other| {
+            let rest = voters.iter().filter(|voter| ![me, other].contains(voter));
+            rest.count() < protocol::quorum::majority(voters.len())
+        };
+        let mut there = self.cluster.nodes.iter().filter(|(_, it)| it.address.peer == *here);
+        self.has_moved()
+            && there.any(|(node, it)| it.standing == Standing::Member && is_needed(node))
+    }
+
+    /// Whether it may have moved: it would not know of a wrong address that it has told them in its last life, or
+    /// when it asked to join. And newcomers have none of a founder that was away when the first of them came.
     pub(crate) fn may_have_moved(&self) -> bool {
         let (register, catalog) = (&self.cluster.nodes, &self.groups[&CATALOG_GROUP]);
         let is_in_doubt = match register.get(self.identity.node) {
@@ -174,7 +188,8 @@ impl Node {
         let by_zone = self.level >= crate::level::ZONES.0;
         let wanted = register.version() > 0 || by_zone && !zone.is_empty();
         let told = !insists && (!wanted || register.get(node).is_none_or(current));
-        if told || self.gateway.ops.values().any(|op| op.owner == Owner::Register) {
+        let is_telling = || self.gateway.ops.values().any(|op| op.owner == Owner::Register);
+        if told || is_telling() || self.is_misplaced() {
             return;
         }
         let (address, zone) = (address.clone(), zone.clone());

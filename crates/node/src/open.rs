@@ -312,8 +312,12 @@ fn cluster(config: &Config, records: &[(Position, Record)]) -> Result<Cluster, O
     if !config.members.is_empty() {
         return Ok(Cluster::of(config));
     }
-    let invitation = config.invitation.as_ref().filter(|_| records.is_empty());
-    invitation.map(|it| it.cluster.clone()).ok_or(OpenError::Uninvited)
+    if !records.is_empty() {
+        let why =
+            "this is a founder's folder: put `node` and `[[join]]` back into the configuration";
+        return Err(OpenError::Config(why.into()));
+    }
+    config.invitation.as_ref().map(|it| it.cluster.clone()).ok_or(OpenError::Uninvited)
 }
 
 /// Identity, peers, replicas and what is lost.

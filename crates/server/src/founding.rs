@@ -1,5 +1,5 @@
-//! A node that founds a cluster alone cannot tell a new folder from one that was lost. If others had joined it, they
-//! dial it every second: so it listens before it founds a second cluster at the address of the first.
+//! A founder cannot tell a new folder from one that was lost. If others had joined it, they dial it every second: so it
+//! listens before it founds a second cluster at the address of the first.
 
 use crate::greeting::Greeting;
 use crate::lobby::Lobby;
@@ -22,6 +22,8 @@ pub enum Founds {
     AtOnce,
     /// The same, unless a node of a cluster of that name dials it within some seconds.
     UnlessMissed,
+    /// The same for one of several founders, who dial it too: only a cluster that has a number counts.
+    UnlessGrown,
     /// It does not start.
     Never,
 }
@@ -31,7 +33,7 @@ pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Resu
     match options.founds {
         Founds::AtOnce => return Ok(()),
         Founds::Never => return Err(StartError::Empty(options.dir.clone(), None)),
-        Founds::UnlessMissed => {}
+        Founds::UnlessMissed | Founds::UnlessGrown => {}
     }
     tracing::info!(
         "the folder is empty: founding a cluster, unless a node of one asks for this one"
@@ -42,7 +44,7 @@ pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Resu
     let runtime = runtime.enable_all().build_local(LocalOptions::default()).map_err(failed)?;
     runtime.block_on(async {
         let peers = TcpListener::from_std(peers).map_err(failed)?;
-        let caller = caller(peers, tls.map(Rc::new), &options.config.cluster);
+        let caller = caller(peers, tls.map(Rc::new), options);
         match tokio::time::timeout(LISTEN, caller).await {
             Ok(node) => Err(StartError::Empty(options.dir.clone(), Some(node))),
             Err(_) => Ok(()),
@@ -50,8 +52,13 @@ pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Resu
     })
 }
 
-/// The first node that dials, of a cluster with this name.
-async fn caller(peers: TcpListener, tls: Option<Rc<Tls>>, name: &str) -> NodeId {
+/// The first node that dials and counts.
+async fn caller(peers: TcpListener, tls: Option<Rc<Tls>>, options: &NodeOptions) -> NodeId {
+    let name = &options.config.cluster;
+    let counts = |theirs: &str| match theirs.rsplit_once('#') {
+        Some((theirs, _number)) => theirs == name,
+        None => theirs == name && options.founds == Founds::UnlessMissed,
+    };
     let mut lobby = Lobby::new(peers, peer::MAX_GREETERS);
     let hear = |stream, _| {
         let tls = tls.clone();
@@ -59,7 +66,7 @@ async fn caller(peers: TcpListener, tls: Option<Rc<Tls>>, name: &str) -> NodeId 
     };
     loop {
         if let Ok((Greeting::Hello { cluster, from, .. }, _)) = lobby.next(hear).await
-            && cluster.rsplit_once('#').map_or(&*cluster, |(name, _)| name) == name
+            && counts(&cluster)
         {
             return from;
         }

@@ -26,8 +26,8 @@ pub(crate) enum Greeting {
     Refused { reason: String },
     /// It never will be: the cluster has struck the dialer out.
     Dismissed,
-    /// The same, to a dialer that may be of another cluster of that name: it has not said a number.
-    Bygone,
+    /// The dialer is no node of this cluster, as far as is known. It may be of another one of that name.
+    Unwanted,
 }
 
 wire_enum!(Greeting, version 1 {
@@ -35,7 +35,7 @@ wire_enum!(Greeting, version 1 {
     2 => Welcome,
     3 => Refused { reason },
     4 => Dismissed,
-    5 => Bygone,
+    5 => Unwanted,
 });
 
 /// What is known of a number.
@@ -72,8 +72,6 @@ pub(crate) enum Refusal {
     Stranger(NodeId),
     /// It was a node of this cluster, and is none any more.
     Struck(NodeId),
-    /// So it is unless it is of another cluster of this name. The emptied folder of a founder greets so.
-    Bygone(NodeId),
     OtherVersion(u32),
     NotAHello,
 }
@@ -94,10 +92,6 @@ impl fmt::Display for Refusal {
                 write!(f, "node {node} is no node of this cluster, as far as this node knows")
             }
             Refusal::Struck(node) => write!(f, "node {node} was struck out of this cluster"),
-            Refusal::Bygone(node) => write!(
-                f,
-                "node {node} was struck out of this cluster; this is its emptied folder, or of another cluster"
-            ),
             Refusal::OtherVersion(theirs) => write!(
                 f,
                 "it speaks version {theirs} of the node protocol, this node version {LINK_VERSION}"
@@ -152,21 +146,16 @@ impl Identity {
         if !self.is_ours(&cluster) {
             return Err(Refusal::OtherCluster { theirs: cluster, ours: self.name() });
         }
-        let (has_number, known) = (self.id.get().is_some(), known(from));
-        let is_proven = has_number && cluster == self.name();
-        // Whomever it looks for: this node may be the heir of a founder, at its address.
-        if has_number && !is_proven && known == Known::Struck && from != self.me {
-            return Err(Refusal::Bygone(from));
-        }
-        if to != self.me {
-            return Err(Refusal::OtherNode { wanted: to, here: self.me });
-        }
+        let is_proven = self.id.get().is_some() && cluster == self.name();
+        let known = if from == self.me { Known::Peer } else { known(from) };
         match known {
-            Known::Peer if from != self.me => Ok(from),
-            // It has joined while this node was away, and may be the only one left to say so.
-            Known::Nobody if is_proven && from != self.me => Ok(from),
-            Known::Struck if is_proven => Err(Refusal::Struck(from)),
-            _ => Err(Refusal::Stranger(from)),
+            // Whomever it looks for: this node may be the heir of a founder, at its address.
+            Known::Struck | Known::Nobody if !is_proven => Err(Refusal::Stranger(from)),
+            _ if to != self.me => Err(Refusal::OtherNode { wanted: to, here: self.me }),
+            _ if from == self.me => Err(Refusal::Stranger(from)),
+            Known::Struck => Err(Refusal::Struck(from)),
+            // One that is unknown has joined while this node was away, and may be the only one left to say so.
+            Known::Peer | Known::Nobody => Ok(from),
         }
     }
 }

@@ -31,7 +31,7 @@ pub(crate) struct Links {
 #[derive(Debug, Default)]
 pub(crate) struct Verdicts {
     pub(crate) dismissed: Notify,
-    pub(crate) bygone: Notify,
+    pub(crate) unwanted: Notify,
 }
 
 impl Verdicts {
@@ -39,7 +39,7 @@ impl Verdicts {
     pub(crate) async fn next(&self) -> Request {
         tokio::select! {
             () = self.dismissed.notified() => Request::Dismissed,
-            () = self.bygone.notified() => Request::Bygone,
+            () = self.unwanted.notified() => Request::Unwanted,
         }
     }
 }

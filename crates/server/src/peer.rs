@@ -55,8 +55,8 @@ pub(crate) enum LinkError {
     Refused(String),
     /// And all others would: it was struck out of the cluster.
     Dismissed,
-    /// The same, if the peer is of this node's cluster.
-    Bygone,
+    /// The peer's cluster, which has the same name, has no such node.
+    Unwanted,
     /// The other side of a dialed link spoke after its welcome.
     OutOfTurn,
     /// A newer link from the same peer took over.
@@ -75,8 +75,8 @@ impl fmt::Display for LinkError {
             LinkError::Refuses(why) => write!(f, "refused: {why}"),
             LinkError::Refused(why) => write!(f, "the peer refused this node: {why}"),
             LinkError::Dismissed => f.write_str("this node was struck out of the cluster"),
-            LinkError::Bygone => {
-                f.write_str("the peer's cluster has struck out a node of this number")
+            LinkError::Unwanted => {
+                f.write_str("this node is none of the peer's cluster, as far as that knows")
             }
             LinkError::OutOfTurn => f.write_str("the peer spoke on a link it only listens on"),
             LinkError::Replaced => f.write_str("a newer link took over, or it is a peer no more"),
@@ -87,7 +87,7 @@ impl fmt::Display for LinkError {
 impl LinkError {
     /// Whether a dialer was refused, by name or by TLS.
     fn needs_an_operator(&self) -> bool {
-        matches!(self, LinkError::Refused(_) | LinkError::Bygone)
+        matches!(self, LinkError::Refused(_) | LinkError::Unwanted)
             || matches!(self, LinkError::Io(it) if it.kind() == io::ErrorKind::InvalidData)
     }
 }
@@ -131,7 +131,7 @@ pub(crate) async fn dial(
         to.disconnected();
         match ended {
             LinkError::Dismissed => verdicts.dismissed.notify_one(),
-            LinkError::Bygone => verdicts.bygone.notify_one(),
+            LinkError::Unwanted => verdicts.unwanted.notify_one(),
             _ => {}
         }
         // A peer that is down for an hour gets one line, not one for each attempt; nor for each time of day.
@@ -178,7 +178,7 @@ async fn connect(
             Greeting::Welcome => Ok(stream),
             Greeting::Refused { reason } => Err(LinkError::Refused(reason)),
             Greeting::Dismissed => Err(LinkError::Dismissed),
-            Greeting::Bygone => Err(LinkError::Bygone),
+            Greeting::Unwanted => Err(LinkError::Unwanted),
             Greeting::Hello { .. } => Err(LinkError::OutOfTurn),
         }
     };
@@ -312,7 +312,7 @@ async fn greeted(stream: TcpStream, links: &Links) -> Result<(NodeId, Stream), L
         Err(refusal) => {
             let answer = match &refusal {
                 Refusal::Struck(_) => Greeting::Dismissed,
-                Refusal::Bygone(_) => Greeting::Bygone,
+                Refusal::Stranger(_) => Greeting::Unwanted,
                 refusal => Greeting::Refused { reason: refusal.to_string() },
             };
             say(&mut stream, &answer).await?;

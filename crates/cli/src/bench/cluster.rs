@@ -122,6 +122,9 @@ impl Cluster {
              peer = \"127.0.0.1:{peer}\"\nhttp = \"127.0.0.1:{http}\"\ntest-brake = {brake:?}\n",
             node + 1
         );
+        if !self.old.contains(&node) {
+            text.push_str("found-at-once = true\n"); // An earlier binary may not know the key.
+        }
         if !self.mounted.is_empty() {
             text.push_str("disk-reserve = \"off\"\n"); // A write is to fail.
         }

@@ -89,7 +89,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
              `requirepass`, `cluster-mode`, `pipeline-order`, \
              `tls`, `max-value`, `max-clients`, `busy-poll`, `scrub`, `disk-reserve`, \
-             `snapshot-bytes`, `test-brake`, `transfer-rate`, `memory`, \
+             `snapshot-bytes`, `test-brake`, `found-at-once`, `transfer-rate`, `memory`, \
              `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",
         ),
         (

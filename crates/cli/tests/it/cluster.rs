@@ -245,6 +245,9 @@ impl Cluster {
             // By default each node would fill 200 MiB with zeros before it serves: seconds, for every test.
             text.insert_str(0, "snapshot-bytes = \"16MiB\"\n");
         }
+        if !text.contains("found-at-once") {
+            text.insert_str(0, "found-at-once = true\n");
+        }
         if node > FOUNDERS {
             let seed = self.client_address(node % FOUNDERS + 1);
             return format!("{text}seed = \"{seed}\"\n");

@@ -111,15 +111,15 @@ fn a_node_that_is_down_to_be_taken_back_holds_the_level() {
 }
 
 #[test]
-fn only_a_cluster_that_has_not_met_all_its_founders_believes_that_it_is_bygone() {
+fn only_a_cluster_that_has_not_met_all_its_founders_believes_that_it_is_unwanted() {
     let mut trio = Trio { cut: Some(NodeId(3)), ..Trio::new() };
     assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
-    trio.ask(1, Request::Bygone);
+    trio.ask(1, Request::Unwanted);
     trio.turns(100);
-    assert!(matches!(&trio.stops[..], [(1, why)] if why.contains("has struck node 2 out")));
+    assert!(matches!(&trio.stops[..], [(1, why)] if why.contains("has no node 2")));
     trio.start_as(1, trio.disk(1), LEVEL); // It was a mix-up.
     trio.cut = None;
     trio.turns(2_000);
-    trio.ask(1, Request::Bygone);
+    trio.ask(1, Request::Unwanted);
     assert_eq!((trio.run(1, 1, &["INCR a"]), trio.stops.len()), (":2".into(), 1));
 }

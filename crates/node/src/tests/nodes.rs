@@ -210,6 +210,10 @@ fn who_does_not_belong_is_told_why() {
     let log = LogConfig::default();
     let error = crate::open(SimDisk::default(), log, joiner(4, None), Now::default(), Prng::new(1));
     assert!(matches!(error, Err(OpenError::Uninvited)));
+    let (log, mut founder) = (LogConfig { segment_bytes: 256 << 10, ..log }, Trio::new());
+    founder.turns(100);
+    let error = crate::open(founder.disk(0), log, joiner(4, None), Now::default(), Prng::new(1));
+    assert!(error.unwrap_err().to_string().contains("this is a founder's folder"));
 }
 
 /// Two clusters of one name, whose fourth nodes have changed places: same number, same address, another disk.
@@ -339,6 +343,20 @@ fn a_node_that_hears_nobody_at_its_new_address_tells_it() {
         cluster.start(2);
         cluster.pass(15_000);
         assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(at).peer);
+    }
+}
+
+#[test]
+fn another_members_address_is_told_only_where_a_majority_is_left_to_correct_it() {
+    for (zones, told) in [(&["a", "b", "c"][..], 3), (&["a", "b", "c", "d", "e"], 2)] {
+        let mut cluster = cluster(zones, |it| it);
+        let mut moved = (cluster.configure)(3);
+        moved.members[2].address = address(2);
+        cluster.crash(2);
+        cluster.configure = Box::new(move |_| moved.clone());
+        cluster.start(2);
+        cluster.pass(5_000);
+        assert_eq!(cluster.core(0).neighbours().nodes[&NodeId(3)], address(told).peer);
     }
 }
 

@@ -122,7 +122,7 @@ impl Protocol for Core {
                     self.command(now, conn, args, out);
                 }
             }
-            Input::Request(Request::Table(_) | Request::Dismissed | Request::Bygone) => {
+            Input::Request(Request::Table(_) | Request::Dismissed | Request::Unwanted) => {
                 unreachable!("never asked")
             }
             Input::Deadline => {

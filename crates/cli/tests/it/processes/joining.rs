@@ -137,6 +137,34 @@ fn founders_that_were_taken_out_and_emptied_found_no_second_cluster() {
     cluster.terminate();
 }
 
+/// No founder is left to tell them: only nodes that have joined know better.
+#[test]
+fn founders_whose_disks_are_not_mounted_found_no_second_cluster() {
+    let mut cluster = Cluster::start("found-at-once = false");
+    assert_eq!(cluster.client(1).text("SET k precious"), "OK");
+    cluster.join();
+    cluster.kill(1);
+    let aside = |folder: &std::path::Path| folder.with_extension("aside");
+    for founder in [2, 3] {
+        cluster.kill(founder);
+        let folder = cluster.folder(founder);
+        std::fs::rename(&folder, aside(&folder)).expect("it has a folder");
+        cluster.launch(founder);
+    }
+    for founder in [2, 3] {
+        assert!(!cluster.process(founder).ended().success());
+        let last = cluster.process(founder).err_to_the_end();
+        assert!(last.contains("node 4 of this cluster asks for this one"), "{last}");
+        cluster.forget(founder);
+        let folder = cluster.folder(founder);
+        std::fs::remove_dir_all(&folder).expect("it was made");
+        std::fs::rename(aside(&folder), folder).expect("put aside");
+        cluster.launch(founder);
+    }
+    cluster.wait_ready(2);
+    assert_eq!(cluster.client(2).text("GET k"), "precious");
+}
+
 /// Five nodes under load: a sixth joins, one is killed, one is taken out, and what is left is spread evenly. No client
 /// is told anything worse than to ask again, and what all saw together is linearizable.
 #[test]
