@@ -245,7 +245,18 @@ impl Node {
     pub(crate) fn is_full(&self) -> bool {
         let limit = self.config.tables.memory;
         // Nodes without levels cannot read the word that says so in the log.
-        limit > 0 && self.used > limit && self.level > 0
+        limit > 0 && self.used > limit && self.level > 0 && self.used - self.on_loan() > limit
+    }
+
+    /// What tables on disk hold beyond their shares of the cache, such as a large collection that is being written.
+    /// They give it back whatever is refused to others.
+    fn on_loan(&self) -> u64 {
+        let beyond = |group: &Group| {
+            let index = group.machine.keys().map_or(0, |keys| keys.db.expiry_bytes());
+            group.weight.saturating_sub(index.saturating_add(self.cache_limit()))
+        };
+        let tables = self.on_disk.iter().map(|id| &*self.groups[id]);
+        tables.filter(|group| !group.info.is_witness()).map(beyond).sum()
     }
 
     /// Whether writes that add to this group are to be refused. A table on disk grows in memory only by its index of

@@ -211,6 +211,7 @@ fn readiness(status: &Status, draining: bool) -> Answer {
         let name = &replica.keyspace;
         let line = match (&replica.damaged, replica.leader) {
             (Some(place), _) => writeln!(text, "keyspace {name}: log damaged at {place}"),
+            _ if replica.quarantined => writeln!(text, "keyspace {name}: in quarantine"),
             (None, None) => {
                 writeln!(text, "keyspace {name}: no leader known in term {}", replica.term)
             }

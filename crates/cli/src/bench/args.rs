@@ -78,9 +78,9 @@ pub(crate) struct Bench {
     /// Until so many operations are over, instead of for a time
     #[arg(long, help_heading = "Load", conflicts_with = "seconds", value_parser = value_parser!(u64).range(1..))]
     pub(crate) requests: Option<u64>,
-    /// Seconds before anything is counted
-    #[arg(long, help_heading = "Load", value_name = "SECONDS", default_value_t = 2)]
-    pub(crate) warm_up: u64,
+    /// Seconds before anything is counted [default: 2; 0 with --requests]
+    #[arg(long, help_heading = "Load", value_name = "SECONDS")]
+    pub(crate) warm_up: Option<u64>,
 
     /// Write the run as data, for --compare
     #[arg(long, help_heading = "Reports", value_name = "FILE")]

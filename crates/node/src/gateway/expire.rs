@@ -237,6 +237,11 @@ impl Node {
         if self.is_stalled(now, group) {
             return format!("no quorum: too many disks of keyspace {name} do not sync");
         }
+        if self.groups.get(&group).is_some_and(|it| it.is_quarantined()) {
+            return format!(
+                "no quorum: keyspace {name} is in quarantine here, and no sound leader answers"
+            );
+        }
         let seen = self.groups.get(&group).map(|it| (it.leader_node(), self.quorum_told(now, it)));
         match seen {
             Some((_, (heard, of, needs))) if self.lacks_quorum(now, group) => {

@@ -120,3 +120,23 @@ fn short_commands_that_make_long_values_do_not_all_slip_under_the_ceiling_at_onc
         assert_eq!(trio.replies.iter().filter(|it| it.2 == OOM).count(), 91, "{line}");
     }
 }
+
+#[test]
+fn a_large_collection_on_its_way_to_disk_does_not_fill_the_memory_of_others() {
+    let tables = TablesConfig { memory: 20_000, cache: 10_000 };
+    let mut trio = Trio::with(1 << 20, move |n| Config { tables, ..config(n) });
+    assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE d TABLE disk"]), "+OK");
+    let mut most = 0;
+    for _ in 0..20 {
+        let commands = vec![["RPUSH", "d:list", &"v".repeat(4_000)].iter().collect()];
+        trio.ask(0, Request::Commands { conn: ConnId(2), commands });
+        for _ in 0..50 {
+            trio.turn();
+            for (host, _) in &trio.nodes {
+                most = host.core().used.max(most);
+                assert!(!host.core().is_full());
+            }
+        }
+    }
+    assert!(most > 60_000, "{most} bytes");
+}

@@ -268,3 +268,17 @@ fn a_replica_that_is_moved_away_amid_its_rebuild_leaves_no_view_behind() {
     trio.turns(3_000);
     assert!(trio.nodes[2].0.core().group(DEFAULT_GROUP).is_none() && trio.group(0).view.is_none());
 }
+
+#[test]
+fn replicas_in_quarantine_are_not_ready_and_say_why_nobody_leads() {
+    let (mut trio, leader, follower) = Trio::rebuilding(Planted::NONE);
+    trio.accuse(3 - leader - follower, leader);
+    trio.cut = Some(NodeId(leader as u64 + 1));
+    for _ in 0..100 {
+        trio.turns(50);
+        let now = Now { mono: Instant(trio.now), ..Now::default() };
+        assert!(!trio.nodes[follower].0.core().is_ready(now));
+    }
+    let said = trio.run(follower, 1, &["GET count"]);
+    assert!(said.contains("default is in quarantine here"), "{said}");
+}

@@ -33,7 +33,9 @@ impl Judgement {
             Judgement::Noise(low, high) if low <= 0.0 || !(low..=high).contains(&ratio) => {
                 Judgement::Unknown
             }
-            Judgement::Differs(low, _) if (low > 1.0) != (ratio > 1.0) => Judgement::Unknown,
+            Judgement::Differs(low, _) if low <= 0.0 || (low > 1.0) != (ratio > 1.0) => {
+                Judgement::Unknown
+            }
             other => other,
         }
     }

@@ -74,7 +74,8 @@ impl Plan {
             rate: args.rate,
             backlog: Duration::from_secs(args.backlog),
             load: args.load,
-            warm_up: Duration::from_secs(args.warm_up),
+            // What is under way when a warm-up ends is counted too: of few requests, that would be most.
+            warm_up: Duration::from_secs(args.warm_up.unwrap_or(args.requests.map_or(2, |_| 0))),
             length: match (args.requests, args.seconds) {
                 (Some(requests), _) => Length::Requests(requests),
                 (None, seconds) => Length::Time(Duration::from_secs(seconds.unwrap_or(SECONDS))),

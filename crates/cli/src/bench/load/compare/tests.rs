@@ -66,6 +66,7 @@ fn one_long_stall_is_not_called_noise() {
     let (calm, mut stalled) = (seconds(1, 30, 1_000, 30), seconds(2, 30, 1_000, 30));
     stalled[7] = 2e6;
     assert_eq!(judge(&calm, &stalled).of(1_000.0), Judgement::Unknown);
+    assert_eq!(Judgement::Differs(-0.05, 0.08).of(0.789), Judgement::Unknown);
     assert!(matches!(judge(&calm, &calm).of(1.0), Judgement::Noise(..)));
 }
 
