@@ -14,7 +14,8 @@ use std::process::Command;
 const SECONDS: u64 = 40;
 
 /// Names of `atoll bench --nemesis`, and what they do.
-const FAULTS: [(&str, &str); 6] = [
+const FAULTS: [(&str, &str); 7] = [
+    ("restart", "SIGTERM of any node, which is started again at once, again and again"),
     ("kill-leader", "`kill -9` of the leader, back after 1.5 s, again and again"),
     ("pause-leader", "SIGSTOP of the leader for 10 s, again and again"),
     ("slow-disk", "200 ms more for each sync of the leader, for 10 s, again and again"),

@@ -175,14 +175,15 @@ fn starts(binary: &Path, folder: &Path) -> Result<String, String> {
         let dir = folder.join(format!("dev-{number}"));
         dev.push(Node::dev(binary, &dir)?);
         let started = Instant::now();
-        let cluster = Cluster::start(binary, &folder.join(format!("serve-{number}")))?;
+        let dir = folder.join(format!("serve-{number}"));
+        let cluster = Cluster::start_with(binary, &dir, "found-at-once = true\n")?;
         serve.push(started.elapsed());
         drop(cluster);
     }
     Ok(format!(
         "\n## From start to ready, fresh folders (ms)\n\n| what {COLUMNS}\
          | `atoll dev`: until it says ready | {} |\n\
-         | three `atoll serve`: until `/readyz` of all is 200 | {} |\n",
+         | three `atoll serve`, `found-at-once`: until `/readyz` of all is 200 | {} |\n",
         cells(dev),
         cells(serve)
     ))

@@ -101,8 +101,8 @@ pub(crate) fn configuration(
         .map_err(|e| format!("cannot read the configuration {}: {e}", file.display()))?;
     let parse = |begin| Config::parse(&file.display().to_string(), &text, begin);
     let why = match parse(begin) {
-        Ok(config) if config.found_at_once => return Ok((config, Founds::AtOnce)),
         Ok(config) if config.join.len() == 1 => return Ok((config, Founds::UnlessMissed)),
+        Ok(config) if config.found_at_once => return Ok((config, Founds::AtOnce)),
         Ok(config) => return Ok((config, Founds::UnlessGrown)),
         Err(why) => why.to_string(),
     };

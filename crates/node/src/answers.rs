@@ -102,7 +102,7 @@ impl Node {
                 if let Some(outcome) = group.waited(&session) {
                     return self.answer_write(now, id, asker, outcome, out);
                 }
-                if self.takes_writes(group) {
+                if self.takes_writes(group) && !self.is_misplaced(&body.operation) {
                     self.groups.get_mut(&id).expect("just seen").forwarded.insert(name);
                     self.gather_write(id, body);
                 }

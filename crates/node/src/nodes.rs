@@ -109,8 +109,8 @@ impl Node {
     }
 
     /// Founders that were struck out and emptied, or were added to the list later, would found a second cluster beside
-    /// the first. It stays at level 0 for want of the founder who says so, and a real one has left that level. Nothing
-    /// is noted: this may be a mix-up.
+    /// the first. It stays at level 0 for want of the founder who says so; one that has met all its own goes on.
+    /// Nothing is noted: this may be a mix-up.
     pub(crate) fn unwanted(&mut self, out: &mut Effects<Node>) {
         if self.level == 0 && !self.config.members.is_empty() {
             let (node, cluster) = (self.identity.node, &self.config.cluster);
@@ -146,18 +146,26 @@ impl Node {
         known.is_some_and(|it| !it.is_empty() && *it != self.config.reached().peer)
     }
 
-    /// Whether it has moved to another member's address, and the catalog has no majority without the two: their folders
-    /// were probably swapped. Said, it would be committed only when that is undone, and could never be corrected.
-    fn is_misplaced(&self) -> bool {
-        let (me, here) = (self.identity.node, &self.config.reached().peer);
+    /// On the catalog's leader: whether a node says that it has moved to another member's address, and there is no
+    /// majority without the two. Their folders were probably swapped. That would be committed only when it is undone,
+    /// and could never be corrected.
+    pub(crate) fn is_misplaced(&self, operation: &Operation) -> bool {
+        let Operation::Catalog(change) = operation else { return false };
+        let Change::Nodes(
+            NodeChange::Present { node, address, .. } | NodeChange::Arrive { node, address, .. },
+        ) = &**change
+        else {
+            return false;
+        };
         let voters = self.groups[&CATALOG_GROUP].raft.voters();
         let is_needed = |other| {
-            let rest = voters.iter().filter(|voter| ![me, other].contains(voter));
+            let rest = voters.iter().filter(|voter| ![*node, other].contains(voter));
             rest.count() < protocol::quorum::majority(voters.len())
         };
-        let mut there = self.cluster.nodes.iter().filter(|(_, it)| it.address.peer == *here);
-        self.has_moved()
-            && there.any(|(node, it)| it.standing == Standing::Member && is_needed(node))
+        let there = self.cluster.nodes.iter().filter(|(_, it)| it.address.peer == address.peer);
+        let there: Vec<_> = there.collect();
+        there.iter().all(|(other, _)| other != node)
+            && there.iter().any(|(other, it)| it.standing == Standing::Member && is_needed(*other))
     }
 
     /// Whether it may have moved: it would not know of a wrong address that it has told them in its last life, or
@@ -188,8 +196,7 @@ impl Node {
         let by_zone = self.level >= crate::level::ZONES.0;
         let wanted = register.version() > 0 || by_zone && !zone.is_empty();
         let told = !insists && (!wanted || register.get(node).is_none_or(current));
-        let is_telling = || self.gateway.ops.values().any(|op| op.owner == Owner::Register);
-        if told || is_telling() || self.is_misplaced() {
+        if told || self.gateway.ops.values().any(|op| op.owner == Owner::Register) {
             return;
         }
         let (address, zone) = (address.clone(), zone.clone());

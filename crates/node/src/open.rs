@@ -313,8 +313,7 @@ fn cluster(config: &Config, records: &[(Position, Record)]) -> Result<Cluster, O
         return Ok(Cluster::of(config));
     }
     if !records.is_empty() {
-        let why =
-            "this is a founder's folder: put `node` and `[[join]]` back into the configuration";
+        let why = "this is a founder's folder: start it as it was founded, without `seed`";
         return Err(OpenError::Config(why.into()));
     }
     config.invitation.as_ref().map(|it| it.cluster.clone()).ok_or(OpenError::Uninvited)

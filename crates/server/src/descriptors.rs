@@ -5,7 +5,7 @@ use std::os::fd::AsRawFd;
 use tokio::net::TcpStream;
 
 /// This part of them is kept for files and for links between nodes.
-const KEPT_PART: u64 = 4;
+const KEPT_PART: usize = 4;
 
 /// Raises the limit to what the machine allows: the usual soft limit of 1024 is for programs that use `select`.
 pub(crate) fn raise_limit() {
@@ -16,14 +16,37 @@ pub(crate) fn raise_limit() {
     }
 }
 
-/// Whether a connection may stay. Nothing is counted: the kernel gives out the lowest number that is free.
+/// Whether a client may stay.
 pub(crate) fn can_spare(stream: &TcpStream) -> bool {
-    let number = u64::from(stream.as_raw_fd().cast_unsigned());
-    getrlimit(Resource::Nofile).current.is_none_or(|all| number < all - all / KEPT_PART)
+    leaves(stream, kept())
+}
+
+/// The same of HTTP, which may take an eighth of what is kept: a probe that fails has a healthy node killed.
+pub(crate) fn can_spare_for_http(stream: &TcpStream) -> bool {
+    let kept = kept();
+    leaves(stream, kept - kept / 8)
 }
 
 /// How many files of tables may be open: half of what is kept.
 pub(crate) fn for_tables() -> usize {
+    kept() / 2
+}
+
+/// How many strangers may be greeting at the port for peers.
+pub(crate) fn for_greeters() -> usize {
+    (kept() / 8).clamp(4, 64)
+}
+
+/// Nothing is counted: the kernel gives out the lowest number that is free.
+fn leaves(stream: &TcpStream, free: usize) -> bool {
+    usize::try_from(stream.as_raw_fd()).is_ok_and(|number| number < all().saturating_sub(free))
+}
+
+fn kept() -> usize {
+    all() / KEPT_PART
+}
+
+fn all() -> usize {
     let all = getrlimit(Resource::Nofile).current;
-    all.and_then(|all| usize::try_from(all / KEPT_PART / 2).ok()).unwrap_or(usize::MAX)
+    all.and_then(|all| usize::try_from(all).ok()).unwrap_or(usize::MAX)
 }

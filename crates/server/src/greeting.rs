@@ -111,6 +111,10 @@ impl Identity {
         self.id.set(id);
     }
 
+    pub(crate) fn has_number(&self) -> bool {
+        self.id.get().is_some()
+    }
+
     /// The cluster as links name it. Releases before feature level 1 know no numbers, and none is given before.
     fn name(&self) -> String {
         let id = self.id.get().map(|id| format!("#{id:016x}"));
@@ -146,7 +150,7 @@ impl Identity {
         if !self.is_ours(&cluster) {
             return Err(Refusal::OtherCluster { theirs: cluster, ours: self.name() });
         }
-        let is_proven = self.id.get().is_some() && cluster == self.name();
+        let is_proven = self.has_number() && cluster == self.name();
         let known = if from == self.me { Known::Peer } else { known(from) };
         match known {
             // Whomever it looks for: this node may be the heir of a founder, at its address.

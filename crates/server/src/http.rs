@@ -89,7 +89,7 @@ async fn accept(listener: TcpListener, router: Router) -> Infallible {
 }
 
 async fn converse(stream: TcpStream, from: SocketAddr, router: Router) {
-    if !crate::descriptors::can_spare(&stream) || tune(&stream).is_err() {
+    if !crate::descriptors::can_spare_for_http(&stream) || tune(&stream).is_err() {
         return;
     }
     let service = hyper::service::service_fn(|mut request| {

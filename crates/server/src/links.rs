@@ -98,6 +98,18 @@ impl Links {
         Link { address, to, dialer }
     }
 
+    /// Whether this node's cluster is surely founded: it has a number, or no other founder to wait for. Else the word
+    /// of one with a wrong list of founders could stop those with the right one.
+    pub(crate) fn is_established(&self) -> bool {
+        self.identity.has_number() || self.all.borrow().is_empty()
+    }
+
+    /// For how many seconds a link may carry nothing. A node speaks to each other at least once in a tenth of a second
+    /// for each that there is, or in 0.8 s (`node::peers::often`).
+    pub(crate) fn patience(&self) -> usize {
+        10 + self.all.borrow().len() / 10
+    }
+
     /// What is known of a number.
     pub(crate) fn known(&self, node: NodeId) -> Known {
         match self.to(node) {

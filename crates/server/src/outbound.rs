@@ -86,11 +86,14 @@ impl Outbound {
         match self.outbox.borrow_mut().flush(&socket) {
             Ok(true) => {}
             Ok(false) => self.changed.notify_one(),
-            Err(_) => {
-                self.broken.set(true);
-                self.changed.notify_one();
-            }
+            Err(_) => self.break_off(),
         }
+    }
+
+    /// The link is to be dialed anew.
+    pub(crate) fn break_off(&self) {
+        self.broken.set(true);
+        self.changed.notify_one();
     }
 
     pub(crate) fn up(&self) -> bool {

@@ -9,6 +9,7 @@ use crate::shard::{Served, Shard};
 use crate::socket::{Reading, Stream};
 use crate::tls::Tls;
 use crate::whereabouts::Whereabouts;
+use std::cell::Cell;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -30,8 +31,6 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A greeting is short; a stranger may not make this node hold more.
 const MAX_GREETING: usize = 4 << 10;
-/// Strangers that may be greeting at one time.
-pub(crate) const MAX_GREETERS: usize = 64;
 /// The largest value, and a batch of entries or a chunk of a snapshot around it. Not by this node's `max-value`: what
 /// was stored under a higher one must still reach it.
 const MAX_FRAME: usize = crate::LARGEST_VALUE + (64 << 20);
@@ -61,6 +60,8 @@ pub(crate) enum LinkError {
     OutOfTurn,
     /// A newer link from the same peer took over.
     Replaced,
+    /// Nothing comes, though every node says often that it lives.
+    Mute,
 }
 
 impl fmt::Display for LinkError {
@@ -78,6 +79,7 @@ impl fmt::Display for LinkError {
             LinkError::Unwanted => {
                 f.write_str("this node is none of the peer's cluster, as far as that knows")
             }
+            LinkError::Mute => f.write_str("nothing has come for long"),
             LinkError::OutOfTurn => f.write_str("the peer spoke on a link it only listens on"),
             LinkError::Replaced => f.write_str("a newer link took over, or it is a peer no more"),
         }
@@ -242,7 +244,7 @@ async fn speak(stream: Stream, to: &Outbound) -> LinkError {
 
 /// Accepts links until the runtime ends.
 pub(crate) async fn accept<P: Served>(listener: TcpListener, shard: Rc<Shard<P>>) {
-    let mut lobby = Lobby::new(listener, MAX_GREETERS);
+    let mut lobby = Lobby::new(listener, crate::descriptors::for_greeters());
     let greet = |stream, address| {
         let shard = Rc::clone(&shard);
         async move {
@@ -281,12 +283,27 @@ async fn listen<P: Served>(
     let replaced = shard.links.dialed_by(from);
     let frames = FrameReader::new(MAX_FRAME);
     let (reading, writing) = stream.into_split();
+    let waited = Cell::new(None);
     let ended = tokio::select! {
-        ended = receive(reading, frames, from, &shard) => ended,
+        ended = receive((reading, &waited), frames, from, &shard) => ended,
         () = replaced.notified() => LinkError::Replaced,
+        () = is_mute(&waited, &shard.links) => {
+            // What swallows this direction may swallow the other, and the end of this link.
+            shard.links.to(from).inspect(|back| back.break_off());
+            LinkError::Mute
+        }
     };
     drop(writing);
     report(address, Some(from), &ended);
+}
+
+/// Counts the seconds for which a read has `waited`, until they are too many. The kernel of a proxy that is stuck
+/// acknowledges what it never passes on.
+async fn is_mute(waited: &Cell<Option<usize>>, links: &Links) {
+    while waited.get().is_none_or(|seconds| seconds < links.patience()) {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        waited.update(|seconds| seconds.map(|it| it + 1));
+    }
 }
 
 /// How one who has dialed greets.
@@ -312,7 +329,7 @@ async fn greeted(stream: TcpStream, links: &Links) -> Result<(NodeId, Stream), L
         Err(refusal) => {
             let answer = match &refusal {
                 Refusal::Struck(_) => Greeting::Dismissed,
-                Refusal::Stranger(_) => Greeting::Unwanted,
+                Refusal::Stranger(_) if links.is_established() => Greeting::Unwanted,
                 refusal => Greeting::Refused { reason: refusal.to_string() },
             };
             say(&mut stream, &answer).await?;
@@ -323,7 +340,7 @@ async fn greeted(stream: TcpStream, links: &Links) -> Result<(NodeId, Stream), L
 
 /// Messages to the shard, until the link ends. A slow host is waited for: the peer's kernel then holds back.
 async fn receive<P: Served>(
-    mut reading: Reading,
+    (mut reading, waited): (Reading, &Cell<Option<usize>>),
     mut frames: FrameReader,
     from: NodeId,
     shard: &Shard<P>,
@@ -345,7 +362,10 @@ async fn receive<P: Served>(
             shard.catch_up().await;
             ahead = 0;
         }
-        match reading.read(frames.room(READ_BYTES)).await {
+        waited.set(Some(0));
+        let read = reading.read(frames.room(READ_BYTES)).await;
+        waited.set(None);
+        match read {
             Ok(0) => return LinkError::Closed,
             Ok(n) => {
                 frames.filled(n);

@@ -347,7 +347,7 @@ fn a_node_that_hears_nobody_at_its_new_address_tells_it() {
 }
 
 #[test]
-fn another_members_address_is_told_only_where_a_majority_is_left_to_correct_it() {
+fn another_members_address_is_taken_only_where_a_majority_is_left_to_correct_it() {
     for (zones, told) in [(&["a", "b", "c"][..], 3), (&["a", "b", "c", "d", "e"], 2)] {
         let mut cluster = cluster(zones, |it| it);
         let mut moved = (cluster.configure)(3);

@@ -1,6 +1,7 @@
 //! Nodes and their peers.
 
 use super::*;
+use crate::greeting::{GREETING, Greeting, Identity};
 use ::node::{Address, Member};
 
 fn pair(clusters: [&str; 2]) -> [(NodeHandle, tempfile::TempDir); 2] {
@@ -59,7 +60,7 @@ fn a_node_of_another_cluster_is_refused() {
     let [(a, _da), (b, _db)] = pair(["test", "other"]);
     let mut stream = TcpStream::connect(b.addresses().peer).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    let identity = crate::greeting::Identity::new("test", NodeId(1));
+    let identity = Identity::new("test", NodeId(1));
     let mut bytes = Vec::new();
     let hello = identity.hello(NodeId(2));
     wire::frame::put(1, |body| wire::Wire::encode(&hello, body), &mut bytes);
@@ -84,6 +85,24 @@ fn garbage_from_a_peer_closes_the_link_and_nothing_else() {
     }
     talk(&mut connect(&node), b"PING\r\n", b"+PONG\r\n");
     stop(node);
+}
+
+#[test]
+fn a_link_on_which_nothing_comes_is_closed() {
+    let [(a, _da), (b, _db)] = pair(["test", "test"]);
+    stop(b);
+    let framed = |greeting: Greeting| {
+        let mut bytes = Vec::new();
+        wire::frame::put(GREETING, |body| wire::Wire::encode(&greeting, body), &mut bytes);
+        bytes
+    };
+    let mut stream = TcpStream::connect(a.addresses().peer).unwrap();
+    stream.set_read_timeout(Some(3 * PATIENCE)).unwrap();
+    stream.write_all(&framed(Identity::new("test", NodeId(2)).hello(NodeId(1)))).unwrap();
+    let mut heard = Vec::new();
+    stream.read_to_end(&mut heard).expect("it ends");
+    assert_eq!(heard, framed(Greeting::Welcome));
+    stop(a);
 }
 
 #[test]
