@@ -16,34 +16,21 @@ pub(crate) fn raise_limit() {
     }
 }
 
-/// Whether a client may stay.
+/// Whether a connection may stay. Nothing is counted: the kernel gives out the lowest number that is free.
 pub(crate) fn can_spare(stream: &TcpStream) -> bool {
-    leaves(stream, kept())
-}
-
-/// The same of HTTP, which may take an eighth of what is kept: a probe that fails has a healthy node killed.
-pub(crate) fn can_spare_for_http(stream: &TcpStream) -> bool {
-    let kept = kept();
-    leaves(stream, kept - kept / 8)
+    let all = all();
+    usize::try_from(stream.as_raw_fd()).is_ok_and(|number| number < all - all / KEPT_PART)
 }
 
 /// How many files of tables may be open: half of what is kept.
 pub(crate) fn for_tables() -> usize {
-    kept() / 2
+    all() / KEPT_PART / 2
 }
 
-/// How many strangers may be greeting at the port for peers.
-pub(crate) fn for_greeters() -> usize {
-    (kept() / 8).clamp(4, 64)
-}
-
-/// Nothing is counted: the kernel gives out the lowest number that is free.
-fn leaves(stream: &TcpStream, free: usize) -> bool {
-    usize::try_from(stream.as_raw_fd()).is_ok_and(|number| number < all().saturating_sub(free))
-}
-
-fn kept() -> usize {
-    all() / KEPT_PART
+/// How many of what is kept go to strangers who greet at the port for peers; and as many to HTTP, since a probe that
+/// fails has a healthy node killed.
+pub(crate) fn for_strangers() -> usize {
+    (all() / KEPT_PART / 8).clamp(4, 64)
 }
 
 fn all() -> usize {

@@ -59,7 +59,7 @@ async fn caller(peers: TcpListener, tls: Option<Rc<Tls>>, options: &NodeOptions)
         Some((theirs, _number)) => theirs == name,
         None => theirs == name && options.founds == Founds::UnlessMissed,
     };
-    let mut lobby = Lobby::new(peers, crate::descriptors::for_greeters());
+    let mut lobby = Lobby::new(peers, crate::descriptors::for_strangers());
     let hear = |stream, _| {
         let tls = tls.clone();
         async move { peer::first_words(stream, tls.as_deref()).await }

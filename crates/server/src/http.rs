@@ -22,10 +22,11 @@ use std::convert::Infallible;
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 use stdx::{Bytes, Duration};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::LocalOptions;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// A loop that has not come round for so long is not alive.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -82,14 +83,18 @@ pub(crate) fn serve<P: Served>(
 }
 
 async fn accept(listener: TcpListener, router: Router) -> Infallible {
+    let reserve = Arc::new(Semaphore::new(crate::descriptors::for_strangers()));
     let mut lobby = Lobby::new(listener, CONNECTIONS);
     loop {
-        lobby.next(|stream, from| converse(stream, from, router.clone())).await;
+        lobby
+            .next(|stream, from| converse(stream, from, router.clone(), Arc::clone(&reserve)))
+            .await;
     }
 }
 
-async fn converse(stream: TcpStream, from: SocketAddr, router: Router) {
-    if !crate::descriptors::can_spare_for_http(&stream) || tune(&stream).is_err() {
+async fn converse(stream: TcpStream, from: SocketAddr, router: Router, reserve: Arc<Semaphore>) {
+    let seat = (!crate::descriptors::can_spare(&stream)).then(|| reserve.try_acquire());
+    if matches!(seat, Some(Err(_))) || tune(&stream).is_err() {
         return;
     }
     let service = hyper::service::service_fn(|mut request| {

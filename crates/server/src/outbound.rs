@@ -5,8 +5,9 @@ use crate::greeting::MESSAGE;
 use crate::socket::Writing;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
-use stdx::NodeId;
+use stdx::{Duration, NodeId};
 use tokio::sync::Notify;
+use tokio::time::Instant;
 use wire::Wire;
 
 /// Beyond so many bytes new messages to a peer are dropped: it is slower than this node for longer than
@@ -29,6 +30,8 @@ pub(crate) struct Outbound {
     outbox: RefCell<Outbox>,
     dirty: Cell<bool>,
     broken: Cell<bool>,
+    /// When the socket came.
+    since: Cell<Instant>,
     dropped: Cell<u64>,
     sent: Cell<u64>,
     /// How much of that went to earlier sockets.
@@ -45,6 +48,7 @@ impl Outbound {
             outbox: RefCell::new(Outbox::keeping(KEEP)),
             dirty: Cell::new(false),
             broken: Cell::new(false),
+            since: Cell::new(Instant::now()),
             dropped: Cell::new(0),
             sent: Cell::new(0),
             earlier: Cell::new(0),
@@ -55,6 +59,7 @@ impl Outbound {
     pub(crate) fn connected(&self, socket: Rc<Writing>) {
         self.outbox.borrow_mut().clear();
         self.broken.set(false);
+        self.since.set(Instant::now());
         *self.socket.borrow_mut() = Some(socket);
     }
 
@@ -90,8 +95,14 @@ impl Outbound {
         }
     }
 
-    /// The link is to be dialed anew.
-    pub(crate) fn break_off(&self) {
+    /// The link is dialed anew if it is so old. A younger one may have to reach a peer on probation.
+    pub(crate) fn renew(&self, age: Duration) {
+        if self.since.get().elapsed() >= age {
+            self.break_off();
+        }
+    }
+
+    fn break_off(&self) {
         self.broken.set(true);
         self.changed.notify_one();
     }

@@ -244,7 +244,7 @@ async fn speak(stream: Stream, to: &Outbound) -> LinkError {
 
 /// Accepts links until the runtime ends.
 pub(crate) async fn accept<P: Served>(listener: TcpListener, shard: Rc<Shard<P>>) {
-    let mut lobby = Lobby::new(listener, crate::descriptors::for_greeters());
+    let mut lobby = Lobby::new(listener, crate::descriptors::for_strangers());
     let greet = |stream, address| {
         let shard = Rc::clone(&shard);
         async move {
@@ -287,12 +287,13 @@ async fn listen<P: Served>(
     let ended = tokio::select! {
         ended = receive((reading, &waited), frames, from, &shard) => ended,
         () = replaced.notified() => LinkError::Replaced,
-        () = is_mute(&waited, &shard.links) => {
-            // What swallows this direction may swallow the other, and the end of this link.
-            shard.links.to(from).inspect(|back| back.break_off());
-            LinkError::Mute
-        }
+        () = is_mute(&waited, &shard.links) => LinkError::Mute,
     };
+    // What swallows this direction may swallow the other, and the end of this link; the peer may have noticed first.
+    let long = shard.links.patience() / 2;
+    if waited.get().is_some_and(|seconds| seconds >= long) {
+        shard.links.to(from).inspect(|back| back.renew(Duration::from_secs(long as u64)));
+    }
     drop(writing);
     report(address, Some(from), &ended);
 }
