@@ -87,22 +87,35 @@ fn garbage_from_a_peer_closes_the_link_and_nothing_else() {
     stop(node);
 }
 
+/// What node 1 answers to one that greets as `from` and says no more, once it has closed the link.
+fn answer(node: &NodeHandle, from: u64) -> Greeting {
+    let (hello, mut bytes) = (Identity::new("test", NodeId(from)).hello(NodeId(1)), Vec::new());
+    wire::frame::put(GREETING, |body| wire::Wire::encode(&hello, body), &mut bytes);
+    let mut stream = TcpStream::connect(node.addresses().peer).unwrap();
+    stream.set_read_timeout(Some(3 * PATIENCE)).unwrap();
+    stream.write_all(&bytes).unwrap();
+    bytes.clear();
+    stream.read_to_end(&mut bytes).expect("it ends");
+    let mut frames = wire::frame::FrameReader::new(bytes.len());
+    frames.feed(&bytes);
+    wire::decode_all(frames.next().unwrap().expect("an answer").body).unwrap()
+}
+
 #[test]
 fn a_link_on_which_nothing_comes_is_closed() {
     let [(a, _da), (b, _db)] = pair(["test", "test"]);
     stop(b);
-    let framed = |greeting: Greeting| {
-        let mut bytes = Vec::new();
-        wire::frame::put(GREETING, |body| wire::Wire::encode(&greeting, body), &mut bytes);
-        bytes
-    };
-    let mut stream = TcpStream::connect(a.addresses().peer).unwrap();
-    stream.set_read_timeout(Some(3 * PATIENCE)).unwrap();
-    stream.write_all(&framed(Identity::new("test", NodeId(2)).hello(NodeId(1)))).unwrap();
-    let mut heard = Vec::new();
-    stream.read_to_end(&mut heard).expect("it ends");
-    assert_eq!(heard, framed(Greeting::Welcome));
+    assert_eq!(answer(&a, 2), Greeting::Welcome);
     stop(a);
+}
+
+/// One of several founders might itself have the wrong list.
+#[test]
+fn only_a_cluster_that_is_surely_founded_calls_a_stranger_unwanted() {
+    let ([(a, _da), (b, _db)], (lone, _dir)) = (pair(["test", "test"]), alone());
+    assert_eq!(answer(&lone, 9), Greeting::Unwanted);
+    assert!(matches!(answer(&a, 9), Greeting::Refused { .. }));
+    [a, b, lone].into_iter().for_each(stop);
 }
 
 #[test]
