@@ -72,6 +72,16 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "nothing expires in a keyspace at {{ $labels.instance }}" }
+      - alert: AtollCertificateEnds
+        expr: atoll_tls_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "the certificate of {{ $labels.instance }} ends within a week" }
+      - alert: AtollCertificateUnusable
+        expr: atoll_tls_files_unusable == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} would not start with its files of TLS" }
       - alert: AtollUpgradeUnfinished
         expr: atoll_feature_level < atoll_feature_level_spoken
         for: 1d

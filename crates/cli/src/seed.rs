@@ -67,6 +67,11 @@ impl Seed {
                     }
                     _ => return Err(format!("{address} answers what this version cannot read")),
                 },
+                Ok(Reply::Error(text)) if text.ends_with("an address of its own") => {
+                    return Err(format!(
+                        "{text}, or that node's place with --replace and its number"
+                    ));
+                }
                 Ok(Reply::Error(text)) if text.starts_with("ERR ") => return Err(text),
                 Ok(Reply::Error(text)) => text,
                 Ok(other) => format!("{address} answers {other:?}"),

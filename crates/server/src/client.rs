@@ -22,6 +22,8 @@ pub(crate) const READ_BYTES: usize = 64 << 10;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// So often it is looked whether a client that is not read has hung up.
 const GLANCE: Duration = Duration::from_millis(100);
+/// So long a client that is closed may go on sending, and keeps its place.
+const LINGER: Duration = Duration::from_secs(5);
 /// An idle connection is probed after so long, as by Redis: some load balancers forget one after 350 s.
 const KEEPALIVE: Duration = Duration::from_secs(300);
 /// A client that began a TLS handshake must end it in this time.
@@ -171,11 +173,18 @@ impl Reader {
         conn.reading.set(false);
         shard.ask(Request::Closed { conn: conn.id }).await;
         if shard.draining.get() {
-            // To close a socket with unread commands resets it, and destroys replies that are on their way.
-            conn.socket.shut();
-            let _ = tokio::io::copy(&mut self.reading, &mut tokio::io::sink()).await; // Gone either way.
+            self.linger().await;
+        } else if !conn.is_broken() {
+            let _ = timeout(LINGER, self.linger()).await; // Gone either way.
         }
         shard.clients.borrow_mut().remove(&conn.id);
+    }
+
+    /// To close a socket with unread commands resets it, and destroys replies that are on their way (RFC 9112,
+    /// section 9.6): the client is told the end, and read until it says so too.
+    async fn linger(&mut self) {
+        self.conn.socket.shut();
+        let _ = tokio::io::copy(&mut self.reading, &mut tokio::io::sink()).await; // An error is its end too.
     }
 
     /// Hands what arrived to the node in one piece; the protocol error in it, if any.

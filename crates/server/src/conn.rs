@@ -177,6 +177,10 @@ impl Conn {
         self.closing.get()
     }
 
+    pub(crate) fn is_broken(&self) -> bool {
+        self.broken.get()
+    }
+
     /// Ends the connection without another word.
     pub(crate) fn cut(&self) {
         self.broken.set(true);

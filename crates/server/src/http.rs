@@ -250,6 +250,7 @@ fn machine<P: Served>(shard: &Shard<P>, log: &LogMetrics) -> Machine {
         polled: shard.polled.get(),
         peers: peers.collect(),
         log: log.clone(),
+        tls: shard.links.tls.as_ref().map(|tls| tls.outlook()),
     }
 }
 

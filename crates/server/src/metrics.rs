@@ -1,5 +1,6 @@
 //! What a node counts, in Prometheus' words: base units, `_total` on counters.
 
+use crate::tls::Outlook;
 use node::{PeerStatus, ReplicaStatus, Status, Vitals};
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::{ConstCounter, Counter};
@@ -58,6 +59,7 @@ pub(crate) struct Machine {
     pub(crate) polled: f64,
     pub(crate) peers: Vec<PeerMetrics>,
     pub(crate) log: LogMetrics,
+    pub(crate) tls: Option<Outlook>,
 }
 
 /// One link to a peer.
@@ -88,7 +90,7 @@ struct ByPeer {
 /// copy that could disagree with it.
 pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let mut registry = Registry::default();
-    let Machine { clients, refused, polled, peers, log } = machine;
+    let Machine { clients, refused, polled, peers, log, tls } = machine;
     let count = ConstCounter::new(status.commands);
     registry.register("atoll_commands", "Commands answered", count);
     let open = ConstGauge::new(i64::try_from(clients).unwrap_or(i64::MAX));
@@ -138,6 +140,7 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let count = ConstCounter::new(crate::stderr::lost());
     registry.register("atoll_stderr_lost_lines", "Lines that standard error did not take", count);
     scrubbed(&mut registry, log.scrub);
+    certificates(&mut registry, tls);
     replicas(&mut registry, &status.replicas);
     heard(&mut registry, &status.peers);
     vitals(&mut registry, &status.vitals);
@@ -146,6 +149,16 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let mut out = String::new();
     text::encode(&mut out, &registry).expect("writing to a string cannot fail");
     out
+}
+
+fn certificates(registry: &mut Registry, tls: Option<Outlook>) {
+    let Some(Outlook { end, is_spoiled }) = tls else { return };
+    let help = "Whether the files of TLS cannot be used, so that the node would not start";
+    registry.register("atoll_tls_files_unusable", help, ConstGauge::new(i64::from(is_spoiled)));
+    if let Some(end) = end {
+        let help = "When the first of the certificates that this node shows ends, since 1970";
+        registry.register("atoll_tls_expiry_timestamp_seconds", help, ConstGauge::new(end));
+    }
 }
 
 fn vitals(registry: &mut Registry, vitals: &Vitals) {

@@ -1,18 +1,18 @@
 //! Who speaks TLS with this node, and the certificates for it: read from files, and again whenever those change.
 
 use crate::socket::Stream;
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 /// Files that changed are noticed after so long, by the next connection.
@@ -133,6 +133,21 @@ pub fn client_config(
     Ok(Arc::new(config))
 }
 
+/// When the first of a chain's certificates ends. rustls shows the dates of a certificate only as the reason to refuse
+/// it, so it is asked about the end of time.
+fn end_of(chain: &[CertificateDer<'_>], roots: Arc<RootCertStore>) -> Option<UnixTime> {
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider()).build().ok()?;
+    let never = UnixTime::since_unix_epoch(Duration::MAX);
+    let ends = chain.iter().filter_map(|it| match verifier.verify_client_cert(it, &[], never) {
+        Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
+            not_after,
+            ..
+        })) => Some(not_after),
+        _ => None,
+    });
+    ends.min()
+}
+
 /// What the files say.
 #[derive(Clone)]
 struct Loaded {
@@ -140,6 +155,7 @@ struct Loaded {
     certified: Arc<ServerConfig>,
     nodes: Arc<ServerConfig>,
     dial: Arc<ClientConfig>,
+    end: Option<UnixTime>,
 }
 
 impl Loaded {
@@ -169,26 +185,36 @@ impl Loaded {
         let dial = client_config(roots, Some((certificate, key)))?;
         let certified = server(Some(authority(roots, client_authority.as_deref())?))?;
         let nodes = server(Some(authority(roots, None)?))?;
-        Ok(Loaded { anyone: server(None)?, certified, nodes, dial })
+        let end = end_of(&chain, authority(roots, None)?);
+        Ok(Loaded { anyone: server(None)?, certified, nodes, dial, end })
     }
 }
 
-/// When each file was last written.
-type Written = [Option<SystemTime>; 4];
+/// What each file holds. Its time does not tell: archives and image builders give every version the same.
+type Written = [Option<Vec<u8>>; 4];
 
 fn written(files: &TlsFiles) -> Written {
-    let time = |file: &Path| std::fs::metadata(file).and_then(|data| data.modified()).ok();
-    let of_clients = files.client_authority.as_deref().and_then(time);
-    [time(&files.certificate), time(&files.key), time(&files.authority), of_clients]
+    let read = |file: &Path| std::fs::read(file).ok();
+    let of_clients = files.client_authority.as_deref().and_then(read);
+    [read(&files.certificate), read(&files.key), read(&files.authority), of_clients]
+}
+
+/// What must be seen to before the next restart: open links outlive their certificates, and so hide both.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Outlook {
+    /// When what this node shows ends, in seconds since 1970.
+    pub(crate) end: Option<u64>,
+    /// The files cannot be used: the node would not start.
+    pub(crate) is_spoiled: bool,
 }
 
 /// TLS as this node does it.
 pub(crate) struct Tls {
     options: TlsOptions,
-    /// The certificates, when their files were written, and when somebody last looked.
+    /// The certificates, the files that they are of, and when somebody last looked.
     current: RefCell<(Loaded, Written, Instant)>,
-    /// Why newer files are not in use. They are tried again: `chown` does not count as writing.
-    failure: Cell<Option<TlsError>>,
+    /// Why newer files are not in use.
+    failure: RefCell<Option<TlsError>>,
 }
 
 impl fmt::Debug for Tls {
@@ -204,7 +230,7 @@ impl Tls {
         Ok(Tls {
             options: options.clone(),
             current: RefCell::new(current),
-            failure: Cell::new(None),
+            failure: RefCell::new(None),
         })
     }
 
@@ -216,6 +242,11 @@ impl Tls {
         self.current.borrow().0.clone()
     }
 
+    pub(crate) fn outlook(&self) -> Outlook {
+        let end = self.current().end.map(|end| end.as_secs());
+        Outlook { end, is_spoiled: self.failure.borrow().is_some() }
+    }
+
     pub(crate) fn look_again(&self) {
         let (loaded, before, looked) = &mut *self.current.borrow_mut();
         *looked = Instant::now();
@@ -224,12 +255,15 @@ impl Tls {
             return;
         }
         match Loaded::from(&self.options.files) {
-            Ok(newer) => (*loaded, *before) = (newer, now),
+            Ok(newer) => {
+                tracing::info!("TLS: new certificates are in use");
+                (*loaded, *before) = (newer, now);
+            }
             Err(error) => {
                 if told.as_ref() != Some(&error) {
                     tracing::error!(%error, "TLS: the certificates from before stay");
                 }
-                self.failure.set(Some(error));
+                self.failure.replace(Some(error));
             }
         }
     }

@@ -44,7 +44,8 @@ fn metrics_have_base_units_and_totals() {
         speaks: 2,
         ..Status::default()
     };
-    let text = render(&status, Machine { clients: 5, refused: 1, polled: 0.5, peers, log });
+    let text =
+        render(&status, Machine { clients: 5, refused: 1, polled: 0.5, peers, log, tls: None });
     for line in [
         "atoll_commands_total 12",
         "atoll_clients 5",
@@ -90,7 +91,8 @@ fn the_metrics_of_all_alerts_exist() {
         ..Status::default()
     };
     let (peers, log) = (Vec::new(), LogMetrics::default());
-    let text = render(&status, Machine { clients: 0, refused: 0, polled: 0.0, peers, log });
+    let tls = Some(crate::tls::Outlook { end: Some(1), is_spoiled: false });
+    let text = render(&status, Machine { clients: 0, refused: 0, polled: 0.0, peers, log, tls });
     let rules = include_str!("../../../../deploy/prometheus/alerts.yml");
     for name in rules.split([' ', '(', ')', '[', '\n']).filter(|it| it.starts_with("atoll_")) {
         assert!(text.lines().any(|line| line.split([' ', '{']).next() == Some(name)), "{name}");

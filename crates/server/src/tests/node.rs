@@ -90,6 +90,22 @@ fn quit_closes_after_its_answer() {
 }
 
 #[test]
+fn who_sends_on_behind_the_end_still_hears_it() {
+    let (node, _dir) = alone();
+    let too_long: (&[u8], &[u8]) =
+        (b"*1\r\n$2000000\r\n", b"-ERR Protocol error: invalid bulk length\r\n");
+    for (last, answer) in [too_long, (b"QUIT\r\n", b"+OK\r\n")] {
+        let mut stream = connect(&node);
+        talk(&mut stream, last, answer);
+        stream
+            .write_all(&vec![b'x'; 16 << 20])
+            .expect("no reset, though it is more than sockets hold");
+        assert_eq!(rest(&mut stream), b"");
+    }
+    stop(node);
+}
+
+#[test]
 fn a_slow_reader_is_held_back_and_one_far_behind_is_closed() {
     let (node, _dir) = alone();
     let mut slow = connect(&node);

@@ -2,7 +2,7 @@
 
 use super::PATIENCE;
 use crate::socket::{Reading, Stream, Writing};
-use crate::tls::{Secured, Tls, TlsFiles, TlsOptions};
+use crate::tls::{Outlook, Secured, Tls, TlsFiles, TlsOptions};
 use std::cell::Cell;
 use std::io::ErrorKind::WouldBlock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -110,5 +110,30 @@ async fn files_that_were_of_no_use_are_tried_again() {
         std::fs::File::open(&path).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
         old.look_again();
         assert_eq!(link(&new, &old).await.is_ok(), is_used);
+        assert_eq!(old.outlook().is_spoiled, !is_used);
+    }
+}
+
+#[test]
+fn the_first_end_in_the_chain_is_known_whatever_the_times_of_the_files() {
+    const NEW_YEAR_2030: u64 = 1_893_456_000;
+    let dir = tempfile::tempdir().unwrap();
+    let tls = tls(dir.path());
+    let key = std::fs::read_to_string(dir.path().join("key")).unwrap();
+    let key = rcgen::KeyPair::from_pem(&key).unwrap();
+    let until = |year| {
+        let mut params = rcgen::CertificateParams::default();
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
+        params.self_signed(&key).unwrap().pem()
+    };
+    let path = dir.path().join("crt");
+    let time = path.metadata().unwrap().modified().unwrap();
+    for (years, end) in
+        [([2030, 2040], NEW_YEAR_2030), ([2040, 2029], NEW_YEAR_2030 - 365 * 86_400)]
+    {
+        std::fs::write(&path, years.map(until).concat()).unwrap();
+        std::fs::File::open(&path).unwrap().set_modified(time).unwrap();
+        tls.look_again();
+        assert_eq!(tls.outlook(), Outlook { end: Some(end), is_spoiled: false });
     }
 }
