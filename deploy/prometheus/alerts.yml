@@ -28,20 +28,30 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is not scraped" }
       - alert: AtollPeerSilent
-        expr: max by (job, peer) (atoll_peer_silent) == 1
+        expr: avg by (job, peer) (atoll_peer_silent) > 0.5
         for: 2m
         labels: { severity: warning }
-        annotations: { summary: "node {{ $labels.peer }} is silent to its peers" }
+        annotations: { summary: "node {{ $labels.peer }} is silent to most of its peers" }
       - alert: AtollLinkCut
-        expr: atoll_peer_detour == 1
+        expr: atoll_peer_detour == 1 or (atoll_peer_silent == 1 and on (job, peer) avg by (job, peer) (atoll_peer_silent) <= 0.5)
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} reaches node {{ $labels.peer }} only by way of another" }
+        annotations: { summary: "{{ $labels.instance }} has no link to node {{ $labels.peer }}, which others have" }
       - alert: AtollNotReady
         expr: atoll_ready == 0
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is not ready" }
+      - alert: AtollDiskHangs
+        expr: atoll_disk_hangs == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "the disk of {{ $labels.instance }} does not sync" }
+      - alert: AtollReplicaLags
+        expr: atoll_raft_last_index < on (job, keyspace) group_left max by (job, keyspace) (atoll_raft_last_index offset 2m)
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.keyspace }} is more than two minutes behind on {{ $labels.instance }}" }
       - alert: AtollDiskFilling
         expr: predict_linear(atoll_disk_headroom_bytes[1h], 6 * 3600) < 0
         for: 30m
@@ -81,7 +91,7 @@ groups:
         expr: atoll_tls_files_unusable == 1
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} would not start with its files of TLS" }
+        annotations: { summary: "{{ $labels.instance }} would not start, or be let in, with its files of TLS" }
       - alert: AtollUpgradeUnfinished
         expr: atoll_feature_level < atoll_feature_level_spoken
         for: 1d

@@ -29,11 +29,15 @@ pub(crate) struct Certificates {
 /// Writes `NAME.crt` and `NAME.key`, and before them the authority's if there is none in the folder.
 pub(crate) fn run(args: &Certificates) -> Result<(), Failure> {
     let dir = &args.dir;
+    if args.name == "authority" {
+        return Err("--name: expected another than `authority`, whose files those are".into());
+    }
     std::fs::create_dir_all(dir).map_err(|e| format!("{}: {e}", dir.display()))?;
     let authority = authority(dir)?;
     let mut params = CertificateParams::new(args.hosts.clone())
         .map_err(|e| format!("--hosts: expected names and IP addresses: {e}"))?;
     params.distinguished_name.push(DnType::CommonName, &*args.name);
+    params.use_authority_key_identifier_extension = true; // Python demands it from 3.13 on.
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let made = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &authority)?, key)));
@@ -59,6 +63,9 @@ fn authority(dir: &Path) -> Result<Issuer<'static, KeyPair>, Failure> {
     let failed = |e: &dyn std::fmt::Display| format!("{}: {e}", file.display());
     let key = match std::fs::read_to_string(&file) {
         Ok(pem) => KeyPair::from_pem(&pem).map_err(|e| failed(&e))?,
+        Err(e) if dir.join("authority.crt").exists() => {
+            return Err(failed(&format!("{e}; expected the key of the authority.crt beside it")));
+        }
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => {
             let made = KeyPair::generate().and_then(|key| Ok((params.self_signed(&key)?, key)));
             let (certificate, key) = made.map_err(|e| failed(&e))?;

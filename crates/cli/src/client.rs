@@ -134,6 +134,9 @@ impl Client {
                 "{} wants a password: give it by --password, or `requirepass` in node.toml",
                 client.address
             )),
+            Err(text) if !speaks_tls() && client.is_owed && !text.ends_with("does not answer") => {
+                Err(format!("{text}; if it speaks TLS, give --tls-authority"))
+            }
             Err(text) => Err(text),
         }
     }

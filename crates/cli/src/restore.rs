@@ -179,7 +179,12 @@ fn is_cut_alike(clauses: &str, (name, contract): (&str, &str)) -> Result<(), Fai
     if are_alike(before, now) {
         Ok(())
     } else {
-        Err(format!("the backup has `{before}`, keyspace {name} `{now}`"))
+        let mend = if name == "default" {
+            ": split it alike, or found the cluster with that `default-contract`"
+        } else {
+            ""
+        };
+        Err(format!("the backup has `{before}`, keyspace {name} `{now}`{mend}"))
     }
 }
 

@@ -40,7 +40,9 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     let certified = config.tls.as_ref().is_some_and(|tls| tls.certified);
     let listeners = Listeners::bind(&addresses, config.requirepass.is_some() || certified)
         .map_err(|e| e.to_string())?;
-    if let Some(tls) = config.tls.as_ref().filter(|tls| tls.clients != Secured::Off) {
+    if let Some(tls) = config.tls.as_ref().filter(|tls| tls.clients != Secured::Off)
+        && !client::speaks_tls()
+    {
         let TlsFiles { certificate, key, authority, .. } = &tls.files;
         client::speak_tls(authority, Some((certificate, key)))?; // With the seed, which has the same authority.
     }

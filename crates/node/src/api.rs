@@ -239,6 +239,13 @@ pub enum Event {
         /// What is wrong with it.
         reason: String,
     },
+    /// A partition is larger than `split-bytes`, and stays so. Told once by each leader of the catalog.
+    Unsplit {
+        /// Which.
+        partition: String,
+        /// Why.
+        reason: String,
+    },
     /// A sync of the log here has not ended for four election timeouts; or that is over.
     Disk {
         /// Which of the two.

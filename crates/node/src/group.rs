@@ -36,6 +36,8 @@ pub struct Group {
     pub(crate) paused: Option<u64>,
     /// Whether the rest of the queue waits for the next turn.
     pub(crate) applying: bool,
+    /// The work of its reads since they last waited for that.
+    pub(crate) toil: u64,
     /// The indexes of the last entries in a row that only moved the time on.
     pub(crate) ticks: core::ops::Range<u64>,
     /// Reads by number: waiting for confirmation, or for the state to reach their index.
@@ -216,6 +218,7 @@ impl Group {
             queue: Queue::default(),
             paused: None,
             applying: false,
+            toil: 0,
             ticks: 0..0,
             reads: Numbered::default(),
             next_context: 0,

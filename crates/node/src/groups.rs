@@ -96,6 +96,7 @@ impl Node {
             match output {
                 raft::Output::Committed { entries } => self.committed(now, id, entries, out),
                 raft::Output::ReadReady { context: crate::readiness::CONTEXT, index } => {
+                    self.echoed(id);
                     self.set_goal(now, id, index, out);
                 }
                 raft::Output::ReadReady { context, index } => {
@@ -388,12 +389,13 @@ impl Node {
         }
     }
 
-    /// The next turn has come for a group that had more to apply than one step may.
+    /// The next turn has come for a group that had more to apply, or to read, than one step may.
     pub(crate) fn go_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         self.leisure.gives_way = false;
         if let Some(group) = self.groups.get_mut(&id) {
             group.applying = false;
             self.apply(now, id, out);
+            self.resume_reads(now, id, out);
         }
     }
 

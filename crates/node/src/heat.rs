@@ -199,7 +199,7 @@ pub(crate) fn middle(mut keys: Vec<&[u8]>) -> Option<String> {
     let at = (half..keys.len()).find(|at| *at > 0 && keys[*at] > first)?;
     let at = (1..=at).rev().find(|at| keys[at - 1] < keys[*at])?;
     let (below, above) = (keys[at - 1], keys[at]);
-    let text = core::str::from_utf8(above).ok()?;
+    let text = above.utf8_chunks().next()?.valid();
     let ends = text.char_indices().map(|(start, c)| start + c.len_utf8());
     let mut prefixes = ends.map(|end| &text[..end]);
     prefixes.find(|prefix| prefix.as_bytes() > below).map(String::from)

@@ -108,7 +108,7 @@ pub(crate) struct Leaders {
     /// This node is about to be stopped.
     resigned: bool,
     /// What the operator has last heard of its log.
-    is_stuck: bool,
+    pub(crate) is_stuck: bool,
 }
 
 impl Leaders {
@@ -292,7 +292,8 @@ impl Node {
             Node::event(out, crate::Event::Disk { hangs: is_stuck });
         }
         let hangs = Some(self.engine.silence(now)).filter(|it| *it >= self.leaders_interval());
-        self.falls_behind(is_stuck || hangs.is_some() || self.disks.is_tight);
+        let is_unheard = self.is_unheard(now, out);
+        self.falls_behind(is_unheard || is_stuck || hangs.is_some() || self.disks.is_tight);
         let delay = self.leaders.pulse.take(now.mono).max(hangs.unwrap_or_default());
         let queueing = self.leaders.peers.keys().filter_map(|it| self.rates.queueing(*it)).min();
         let delay = delay.max(queueing.unwrap_or_default());

@@ -26,12 +26,14 @@ pub(crate) struct Goal {
 impl Node {
     /// Whether every replica here that is needed has caught up since the start, and has not lost its leader for longer
     /// than an election takes. One in quarantine stands in for nobody, and may be elected in vain again and again.
+    /// Nor does a node whose disk hangs.
     pub fn is_ready(&self, now: Now) -> bool {
         let is_orphan = |group: &Group| {
             group.orphaned.is_some_and(|at| now.mono.since(at) > ELECTIONS * self.config.election.1)
         };
         let mut unfit = self.groups.iter().filter(|(_, it)| is_orphan(it) || it.is_quarantined());
-        !self.census.behind.keys().any(|id| self.is_needed(*id))
+        !self.leaders.is_stuck
+            && !self.census.behind.keys().any(|id| self.is_needed(*id))
             && !unfit.any(|(id, _)| self.is_needed(*id))
     }
 

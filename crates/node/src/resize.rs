@@ -12,7 +12,7 @@ use crate::heat::{Heat, group_keys, middle};
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
 use crate::state::{Node, Timer};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use placement::{Slice, own};
 use protocol::Effects;
@@ -65,6 +65,8 @@ pub(crate) struct Surveys {
     known: BTreeMap<GroupId, Survey>,
     /// While a round lasts: who is to answer, to which request, and since when.
     asked: Option<(GroupId, u64, Instant)>,
+    /// Of which the operator was told that they cannot be split.
+    told: BTreeSet<GroupId>,
 }
 
 impl Survey {
@@ -187,6 +189,7 @@ impl Node {
         {
             self.gateway.surveys.known.insert(group, survey);
         }
+        self.tell_unsplit(group, out);
         let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
         if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok())
             && !self.is_stalled(now, CATALOG_GROUP)
@@ -197,6 +200,24 @@ impl Node {
             self.request(now, CATALOG_GROUP, (Owner::Nobody, true, change), out);
         }
         self.survey_next(now, out);
+    }
+
+    /// Says so if a partition is too large and its middle can be no bound: to wait does not mend that.
+    fn tell_unsplit(&mut self, group: GroupId, out: &mut Effects<Node>) {
+        let known = self.gateway.surveys.known.get(&group);
+        let Some(it) = known.filter(|it| self.config.sizes.is_too_large(it.bytes)) else { return };
+        let Some((keyspace, partition)) = self.catalog().served_by(group) else { return };
+        let placement::Scheme::Range { bounds } = &keyspace.scheme else { return };
+        let refusal = match &it.middle {
+            Some(at) => keyspace.contract.clone().cut(bounds, at, true).err(),
+            None => Some("no text lies between the halves of its keys".into()),
+        };
+        let partition = partition.name.clone();
+        if let Some(reason) = refusal
+            && self.gateway.surveys.told.insert(group)
+        {
+            Node::event(out, crate::Event::Unsplit { partition, reason });
+        }
     }
 
     /// What should become of a partition, as far as is known.

@@ -213,6 +213,7 @@ impl Node {
             memory_used: self.used,
             memory_limit: self.config.tables.memory,
             answering: others.map(|node| (node, self.answers(now, node))).collect(),
+            disk_hangs: self.leaders.is_stuck,
         }
     }
 

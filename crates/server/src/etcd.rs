@@ -63,6 +63,8 @@ async fn serve<P: Served>(
 ) -> io::Result<()> {
     let drained = shard.drained.notified();
     tune(&stream)?;
+    // Who says nothing would keep its place for ever, where CLIENT KILL does not reach.
+    tokio::time::timeout(HANDSHAKE_TIMEOUT, stream.peek(&mut [0])).await??;
     let stream = match &shard.links.tls {
         Some(tls) => tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.grpc_client(stream)).await??,
         None => Stream::Plain(stream),

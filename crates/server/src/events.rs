@@ -56,6 +56,7 @@ pub(crate) fn report(event: Event) {
             bytes,
             "the witness has no room for more: bring back the replica that is away, or raise `memory` here"
         ),
+        Event::Unsplit { partition, reason } => warn!(partition, reason, "too large, not split"),
         Event::Disk { hangs: true } => error!("the disk hangs: nothing becomes durable here"),
         Event::Disk { hangs: false } => warn!("the disk syncs again"),
         Event::Space { shortage, free, wanted } => space(shortage, free, wanted),

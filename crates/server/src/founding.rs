@@ -1,15 +1,18 @@
 //! A founder cannot tell a new folder from one that was lost. If others had joined it, they dial it every second: so it
 //! listens before it founds a second cluster at the address of the first.
 
-use crate::greeting::Greeting;
+use crate::greeting::{GREETING, Greeting};
 use crate::lobby::Lobby;
 use crate::options::{NodeOptions, StartError};
-use crate::peer;
-use crate::tls::Tls;
+use crate::peer::{self, LinkError};
+use crate::tls::{HANDSHAKE, Tls};
+use std::io::ErrorKind::InvalidData;
+use std::net::SocketAddr;
 use std::rc::Rc;
-use stdx::{Duration, NodeId};
-use tokio::net::TcpListener;
+use stdx::Duration;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::LocalOptions;
+use wire::frame::{HEADER, VERSION};
 
 /// A peer pauses for a second at most, and its kernel repeats an unanswered `SYN` within two.
 const LISTEN: Duration = Duration::from_millis(3_500);
@@ -44,31 +47,53 @@ pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Resu
     let runtime = runtime.enable_all().build_local(LocalOptions::default()).map_err(failed)?;
     runtime.block_on(async {
         let peers = TcpListener::from_std(peers).map_err(failed)?;
-        let caller = caller(peers, tls.map(Rc::new), options);
-        match tokio::time::timeout(LISTEN, caller).await {
-            Ok(node) => Err(StartError::Empty(options.dir.clone(), Some(node))),
-            Err(_) => Ok(()),
-        }
+        let objection = objection(peers, tls.map(Rc::new), options);
+        tokio::time::timeout(LISTEN, objection).await.map_or(Ok(()), Err)
     })
 }
 
-/// The first node that dials and counts.
-async fn caller(peers: TcpListener, tls: Option<Rc<Tls>>, options: &NodeOptions) -> NodeId {
+/// Until a node dials that counts, or may.
+async fn objection(peers: TcpListener, tls: Option<Rc<Tls>>, options: &NodeOptions) -> StartError {
     let name = &options.config.cluster;
     let counts = |theirs: &str| match theirs.rsplit_once('#') {
         Some((theirs, _number)) => theirs == name,
         None => theirs == name && options.founds == Founds::UnlessMissed,
     };
     let mut lobby = Lobby::new(peers, crate::descriptors::for_strangers());
-    let hear = |stream, _| {
-        let tls = tls.clone();
-        async move { peer::first_words(stream, tls.as_deref()).await }
-    };
     loop {
-        if let Ok((Greeting::Hello { cluster, from, .. }, _)) = lobby.next(hear).await
-            && counts(&cluster)
-        {
-            return from;
+        match lobby.next(|stream, from| hear(stream, from, tls.clone())).await {
+            Heard::Greeting(Greeting::Hello { cluster, from, .. }) if counts(&cluster) => {
+                return StartError::Empty(options.dir.clone(), Some(from));
+            }
+            Heard::Unintelligible(from, why) => return StartError::Unintelligible(from, why),
+            Heard::Greeting(_) | Heard::Noise => {}
         }
+    }
+}
+
+/// What has come of a connection.
+enum Heard {
+    Greeting(Greeting),
+    /// It began as a node does, and TLS is in the way: who, and why. It may be of any cluster.
+    Unintelligible(SocketAddr, String),
+    Noise,
+}
+
+async fn hear(stream: TcpStream, from: SocketAddr, tls: Option<Rc<Tls>>) -> Heard {
+    // A node writes so much in one piece.
+    let mut first = [0; HEADER];
+    let _ = stream.peek(&mut first).await; // An error comes again below.
+    let (is_tls, is_plain) = (first.starts_with(&HANDSHAKE), first.ends_with(&[GREETING, VERSION]));
+    match peer::first_words(stream, tls.as_deref()).await {
+        Ok((greeting, _)) => Heard::Greeting(greeting),
+        Err(LinkError::Io(why)) if why.kind() == InvalidData && (is_tls || is_plain) => {
+            let what =
+                if is_tls { why.to_string() } else { "it speaks none, and this node does".into() };
+            Heard::Unintelligible(from, what)
+        }
+        Err(LinkError::Frame(_) | LinkError::Kind(_)) if is_tls => {
+            Heard::Unintelligible(from, "it speaks it, and this node does not".into())
+        }
+        Err(_) => Heard::Noise,
     }
 }

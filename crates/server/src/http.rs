@@ -212,6 +212,9 @@ fn readiness(status: &Status, draining: bool) -> Answer {
     if draining {
         text.push_str("draining: this node is stopping\n");
     }
+    if status.vitals.disk_hangs {
+        text.push_str("the disk hangs\n");
+    }
     for replica in &status.replicas {
         let name = &replica.keyspace;
         let line = match (&replica.damaged, replica.leader) {
@@ -245,7 +248,7 @@ fn machine<P: Served>(shard: &Shard<P>, log: &LogMetrics) -> Machine {
         sent: peer.sent(),
     });
     Machine {
-        clients: shard.clients.borrow().len(),
+        clients: shard.places_taken(),
         refused: shard.refused.get(),
         polled: shard.polled.get(),
         peers: peers.collect(),

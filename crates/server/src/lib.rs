@@ -22,6 +22,7 @@
 //! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
 //! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
+//! | `sideline` | the threads of handshakes |
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
 //! | `whereabouts` | where a peer's name leads; `lobby`: who has connected and is not known |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
@@ -64,6 +65,7 @@ mod outbound;
 mod peer;
 mod scrub;
 mod shard;
+mod sideline;
 mod socket;
 mod space;
 pub mod stderr;

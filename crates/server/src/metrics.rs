@@ -94,7 +94,11 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
     let count = ConstCounter::new(status.commands);
     registry.register("atoll_commands", "Commands answered", count);
     let open = ConstGauge::new(i64::try_from(clients).unwrap_or(i64::MAX));
-    registry.register("atoll_clients", "Open client connections", open);
+    registry.register(
+        "atoll_clients",
+        "Places taken of max-clients: connections, and calls of etcd clients",
+        open,
+    );
     let count = ConstCounter::new(refused);
     registry.register("atoll_clients_refused", "Clients refused at max-clients", count);
     let count = ConstCounter::new(status.forwarded);
@@ -153,7 +157,8 @@ pub(crate) fn render(status: &Status, machine: Machine) -> String {
 
 fn certificates(registry: &mut Registry, tls: Option<Outlook>) {
     let Some(Outlook { end, is_spoiled }) = tls else { return };
-    let help = "Whether the files of TLS cannot be used, so that the node would not start";
+    let help =
+        "Whether the files of TLS cannot be used, so that the node would not start, or be let in";
     registry.register("atoll_tls_files_unusable", help, ConstGauge::new(i64::from(is_spoiled)));
     if let Some(end) = end {
         let help = "When the first of the certificates that this node shows ends, since 1970";
@@ -172,6 +177,8 @@ fn vitals(registry: &mut Registry, vitals: &Vitals) {
         silent.get_or_create(&ByPeer { peer: node.0 }).set(i64::from(!answers));
     }
     registry.register("atoll_peer_silent", "1 while the peer is given up for dead", silent);
+    let hangs = ConstGauge::new(i64::from(vitals.disk_hangs));
+    registry.register("atoll_disk_hangs", "1 while a sync of the log does not return", hangs);
 }
 
 fn scrubbed(registry: &mut Registry, scrub: ScrubMetrics) {

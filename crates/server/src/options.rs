@@ -95,6 +95,8 @@ pub enum StartError {
     Log(PathBuf, String),
     /// The folder is empty and no cluster is to be founded; who has dialed, if that is why.
     Empty(PathBuf, Option<NodeId>),
+    /// The folder is empty, and TLS fails with one who dials, and may be of the cluster: who and why.
+    Unintelligible(SocketAddr, String),
     /// No node of the cluster has let it join: why.
     NotInvited(String),
     /// The machine refused something else: what and why.
@@ -132,6 +134,12 @@ impl fmt::Display for StartError {
                     ". If the folder was lost, put it back, or join by `atoll node join --replace`",
                 )
             }
+            StartError::Unintelligible(caller, reason) => write!(
+                f,
+                "the folder holds no log, and no cluster is founded while {} dials, which may be a node \
+                 of one that exists: TLS with it fails: {reason}",
+                caller.ip()
+            ),
             StartError::NotInvited(reason) => write!(f, "cannot join the cluster: {reason}"),
             StartError::Machine(what, e) => write!(f, "cannot {what}: {e}"),
         }

@@ -136,10 +136,13 @@ impl<P: Served> Shard<P> {
 
     /// Whether there is room for another client; one that is turned away is counted.
     pub(crate) fn admits(&self) -> bool {
-        let is_full = self.clients.borrow().len() + self.lines.count() + self.greeting.get()
-            >= self.max_clients;
+        let is_full = self.places_taken() >= self.max_clients;
         self.refused.update(|refused| refused + u64::from(is_full));
         !is_full
+    }
+
+    pub(crate) fn places_taken(&self) -> usize {
+        self.clients.borrow().len() + self.lines.count() + self.greeting.get()
     }
 
     pub(crate) fn new_conn(&self) -> ConnId {

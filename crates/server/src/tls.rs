@@ -1,5 +1,6 @@
 //! Who speaks TLS with this node, and the certificates for it: read from files, and again whenever those change.
 
+use crate::sideline::Sideline;
 use crate::socket::Stream;
 use std::cell::RefCell;
 use std::fmt;
@@ -11,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -18,7 +20,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 /// Files that changed are noticed after so long, by the next connection.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// How every TLS connection begins: a handshake record of version 3. No frame and no command does.
-const HANDSHAKE: [u8; 2] = [0x16, 0x03];
+pub(crate) const HANDSHAKE: [u8; 2] = [0x16, 0x03];
 /// Between two looks at a connection that has sent one byte.
 const MOMENT: Duration = Duration::from_millis(5);
 /// Who has said nothing for so long does not begin with a handshake: an idle connection of some pool.
@@ -133,19 +135,33 @@ pub fn client_config(
     Ok(Arc::new(config))
 }
 
-/// When the first of a chain's certificates ends. rustls shows the dates of a certificate only as the reason to refuse
-/// it, so it is asked about the end of time.
-fn end_of(chain: &[CertificateDer<'_>], roots: Arc<RootCertStore>) -> Option<UnixTime> {
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider()).build().ok()?;
-    let never = UnixTime::since_unix_epoch(Duration::MAX);
-    let ends = chain.iter().filter_map(|it| match verifier.verify_client_cert(it, &[], never) {
-        Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
-            not_after,
-            ..
-        })) => Some(not_after),
-        _ => None,
-    });
-    ends.min()
+/// A node's own certificates, as a peer with the same authority sees them.
+#[derive(Clone)]
+struct Mirror {
+    chain: Arc<[CertificateDer<'static>]>,
+    verifier: Arc<dyn ClientCertVerifier>,
+}
+
+impl Mirror {
+    /// When the first of them ends. rustls shows the dates of a certificate only as the reason to refuse it, so it is
+    /// asked about the end of time.
+    fn end(&self) -> Option<UnixTime> {
+        let never = UnixTime::since_unix_epoch(Duration::MAX);
+        let end = |it| match self.verifier.verify_client_cert(it, &[], never) {
+            Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
+                not_after,
+                ..
+            })) => Some(not_after),
+            _ => None,
+        };
+        self.chain.iter().filter_map(end).min()
+    }
+
+    /// Why the node would not be let in now.
+    fn objection(&self) -> Option<rustls::Error> {
+        let (own, between) = self.chain.split_first()?;
+        self.verifier.verify_client_cert(own, between, UnixTime::now()).err()
+    }
 }
 
 /// What the files say.
@@ -155,21 +171,24 @@ struct Loaded {
     certified: Arc<ServerConfig>,
     nodes: Arc<ServerConfig>,
     dial: Arc<ClientConfig>,
-    end: Option<UnixTime>,
+    mirror: Mirror,
 }
 
 impl Loaded {
     fn from(files: &TlsFiles) -> Result<Loaded, TlsError> {
         let TlsFiles { certificate, key, authority: roots, client_authority } = files;
         let chain = certificates(certificate)?;
+        let verifier = |all| {
+            let verifier = WebPkiClientVerifier::builder_with_provider(all, provider()).build();
+            verifier.map_err(|e| wrong(roots)(&e))
+        };
         let server = |believed: Option<Arc<RootCertStore>>| {
             let builder = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
                 .map_err(|e| wrong(certificate)(&e))?;
             let verifies = believed.is_some();
             let builder = if let Some(all) = believed {
-                let verifier = WebPkiClientVerifier::builder_with_provider(all, provider()).build();
-                builder.with_client_cert_verifier(verifier.map_err(|e| wrong(roots)(&e))?)
+                builder.with_client_cert_verifier(verifier(all)?)
             } else {
                 builder.with_no_client_auth()
             };
@@ -185,8 +204,9 @@ impl Loaded {
         let dial = client_config(roots, Some((certificate, key)))?;
         let certified = server(Some(authority(roots, client_authority.as_deref())?))?;
         let nodes = server(Some(authority(roots, None)?))?;
-        let end = end_of(&chain, authority(roots, None)?);
-        Ok(Loaded { anyone: server(None)?, certified, nodes, dial, end })
+        let anyone = server(None)?;
+        let mirror = Mirror { verifier: verifier(authority(roots, None)?)?, chain: chain.into() };
+        Ok(Loaded { anyone, certified, nodes, dial, mirror })
     }
 }
 
@@ -204,7 +224,7 @@ fn written(files: &TlsFiles) -> Written {
 pub(crate) struct Outlook {
     /// When what this node shows ends, in seconds since 1970.
     pub(crate) end: Option<u64>,
-    /// The files cannot be used: the node would not start.
+    /// The files cannot be used: the node would not start, or peers would not let it in.
     pub(crate) is_spoiled: bool,
 }
 
@@ -215,6 +235,9 @@ pub(crate) struct Tls {
     current: RefCell<(Loaded, Written, Instant)>,
     /// Why newer files are not in use.
     failure: RefCell<Option<TlsError>>,
+    /// Apart, so that no link waits behind a crowd of clients.
+    of_clients: Sideline,
+    of_peers: Sideline,
 }
 
 impl fmt::Debug for Tls {
@@ -227,11 +250,27 @@ impl Tls {
     pub(crate) fn load(options: &TlsOptions) -> Result<Tls, TlsError> {
         let written = written(&options.files);
         let current = (Loaded::from(&options.files)?, written, Instant::now());
-        Ok(Tls {
+        let tls = Tls {
             options: options.clone(),
             current: RefCell::new(current),
             failure: RefCell::new(None),
-        })
+            of_clients: Sideline::default(),
+            of_peers: Sideline::default(),
+        };
+        tls.warn_of(&tls.current.borrow().0);
+        Ok(tls)
+    }
+
+    fn objection(&self, loaded: &Loaded) -> Option<rustls::Error> {
+        loaded.mirror.objection().filter(|_| self.options.peers != Secured::Off)
+    }
+
+    /// Such files are used all the same: they may withdraw an authority, and peers may believe another.
+    fn warn_of(&self, loaded: &Loaded) {
+        if let Some(reason) = self.objection(loaded) {
+            let file = self.options.files.certificate.display();
+            tracing::error!(%file, %reason, "TLS: nodes with this authority will refuse this one");
+        }
     }
 
     /// What the files say now, or said before they were spoiled.
@@ -243,8 +282,9 @@ impl Tls {
     }
 
     pub(crate) fn outlook(&self) -> Outlook {
-        let end = self.current().end.map(|end| end.as_secs());
-        Outlook { end, is_spoiled: self.failure.borrow().is_some() }
+        let loaded = self.current();
+        let is_spoiled = self.failure.borrow().is_some() || self.objection(&loaded).is_some();
+        Outlook { end: loaded.mirror.end().map(|end| end.as_secs()), is_spoiled }
     }
 
     pub(crate) fn look_again(&self) {
@@ -257,6 +297,7 @@ impl Tls {
         match Loaded::from(&self.options.files) {
             Ok(newer) => {
                 tracing::info!("TLS: new certificates are in use");
+                self.warn_of(&newer);
                 (*loaded, *before) = (newer, now);
             }
             Err(error) => {
@@ -270,14 +311,14 @@ impl Tls {
 
     /// A client's connection, once its handshake is over.
     pub(crate) async fn client(&self, stream: TcpStream) -> io::Result<Stream> {
-        accept(stream, self.options.clients, self.for_clients()).await
+        accept(stream, self.options.clients, self.for_clients(), &self.of_clients).await
     }
 
     /// The same of a client that must hear in the handshake that HTTP/2 is spoken.
     pub(crate) async fn grpc_client(&self, stream: TcpStream) -> io::Result<Stream> {
         let mut config = self.for_clients();
         Arc::make_mut(&mut config).alpn_protocols = vec![b"h2".to_vec()];
-        accept(stream, self.options.clients, config).await
+        accept(stream, self.options.clients, config, &self.of_clients).await
     }
 
     fn for_clients(&self) -> Arc<ServerConfig> {
@@ -287,7 +328,7 @@ impl Tls {
 
     /// A link that a peer dialed.
     pub(crate) async fn peer(&self, stream: TcpStream) -> io::Result<Stream> {
-        accept(stream, self.options.peers, self.current().nodes).await
+        accept(stream, self.options.peers, self.current().nodes, &self.of_peers).await
     }
 
     /// A link that this node dials to `address`.
@@ -309,7 +350,12 @@ pub fn name_of(address: &str) -> io::Result<ServerName<'static>> {
     name.map_err(|e| io::Error::new(io::ErrorKind::InvalidInput, format!("{host}: {e}")))
 }
 
-async fn accept(stream: TcpStream, who: Secured, config: Arc<ServerConfig>) -> io::Result<Stream> {
+async fn accept(
+    stream: TcpStream,
+    who: Secured,
+    config: Arc<ServerConfig>,
+    sideline: &Sideline,
+) -> io::Result<Stream> {
     let plain = match who {
         Secured::Off => true,
         Secured::Accepted | Secured::Preferred => {
@@ -320,7 +366,7 @@ async fn accept(stream: TcpStream, who: Secured, config: Arc<ServerConfig>) -> i
     if plain {
         return Ok(Stream::Plain(stream));
     }
-    let stream = TlsAcceptor::from(config).accept(stream).await?;
+    let stream = sideline.run(TlsAcceptor::from(config).accept(stream)).await?;
     Ok(Stream::Tls(Box::new(TlsStream::Server(stream))))
 }
 

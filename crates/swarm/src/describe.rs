@@ -195,6 +195,7 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::Outrun { keyspace, .. } => format!("gives up sending a snapshot of {keyspace}"),
         Event::WitnessFull { keyspace, .. } => format!("has no room for the log of {keyspace}"),
         Event::Space { shortage, .. } => format!("its disk is short of room for: {shortage:?}"),
+        Event::Unsplit { partition, reason } => format!("cannot split {partition}: {reason}"),
         Event::Disk { hangs } => {
             format!("its disk {}", if *hangs { "hangs" } else { "syncs again" })
         }

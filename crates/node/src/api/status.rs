@@ -52,6 +52,8 @@ pub struct Vitals {
     pub memory_limit: u64,
     /// Each other node that has been started, and whether it answers anybody.
     pub answering: Vec<(NodeId, bool)>,
+    /// Whether a sync of the log has not returned for four of the longest election timeouts.
+    pub disk_hangs: bool,
 }
 
 /// Another node, as it is heard here.

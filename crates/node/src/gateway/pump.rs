@@ -195,7 +195,7 @@ impl Node {
         if !conn.authenticated && !matches!(spec.name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::err("NOAUTH Authentication required."));
         }
-        if self.awaits_users(spec) {
+        if self.awaits_users(spec, &args) {
             self.wait_for_catalog(now, id, vec![args]);
             return Ok(());
         }

@@ -57,6 +57,11 @@ impl Node {
         let preview = args.is(last, "dryrun");
         let words = if preview { last } else { args.len() };
         let cut = parse(&args, words).ok_or_else(|| Reply::err(USAGE))?;
+        if args.iter().any(|word| core::str::from_utf8(word).is_err()) {
+            return Err(Reply::err(
+                "ERR expected text in UTF-8: bounds and names stand in the contract",
+            ));
+        }
         let name = text(args.get(2));
         let contract = self.catalog().get(&name).map(|it| &it.contract);
         let level = contract.map_or(crate::level::SPLIT, crate::level::to_cut);

@@ -26,6 +26,7 @@ use stdx::{Bytes, Mutant};
 use wire::resp::{Args, Reply, Version};
 
 mod commands;
+mod echo;
 
 /// Where clients of RESP2 listen for what others have redirected to them.
 const CHANNEL: &str = "__redis__:invalidate";
@@ -72,6 +73,7 @@ type Read = (GroupId, Bytes);
 pub(crate) struct Tracked {
     /// See [`Node::falls_behind`].
     is_behind: bool,
+    unanswered: echo::Unanswered,
     readers: BTreeMap<Read, BTreeSet<ConnId>>,
     /// Of these keys. Their readers share one copy.
     bytes: usize,
@@ -394,7 +396,8 @@ impl Node {
         }
     }
 
-    /// Whether a disk here hangs or is full. Its replicas go on hearing their leaders, but not of what is written.
+    /// Whether a disk here hangs or is full, or the node is not heard. Its replicas go on hearing their leaders, but not
+    /// of what is written.
     pub(crate) fn falls_behind(&mut self, does: bool) {
         if !core::mem::replace(&mut self.gateway.tracked.is_behind, does) && does {
             self.lose_track(None);

@@ -12,6 +12,9 @@ use stdx::{Duration, Mutant, NodeId, Now};
 
 /// More reads of one group do not wait: who is refused asks again.
 const MOST: usize = 1 << 16;
+/// After so much [`data::Work`], some milliseconds, the other reads of a group wait for the next turn: a hundred that
+/// each walk all keys would else keep the node from its heartbeats.
+const TOIL: u64 = 1 << 22;
 
 impl Node {
     /// Someone asks for a linearizable read; answered once confirmed and applied. A follower asks its leader if the
@@ -44,6 +47,11 @@ impl Node {
         let loads = |read: &PendingRead| read.loading.is_some() && read.asker == asker;
         if self.on_disk.contains(&id) && group.reads.values().any(loads) {
             return; // Asked again because the disk is slow: a second load would make it slower.
+        }
+        let queues =
+            |read: &PendingRead| matches!(read.proof, Proof::Index(_)) && read.asker == asker;
+        if group.is_weary() && group.reads.values().any(queues) {
+            return; // The same, because of the reads before it.
         }
         group.next_context += 1;
         let context = group.next_context;
@@ -141,9 +149,20 @@ impl Node {
         }
     }
 
+    /// Another turn has come: if reads were put off, they go on.
+    pub(super) fn resume_reads(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        if let Some(group) = self.groups.get_mut(&id).filter(|group| group.is_weary()) {
+            group.toil = 0;
+            group.drop_old_reads(now, self.config.request_timeout);
+            self.run_reads(now, id, out);
+        }
+    }
+
     fn run_read(&mut self, now: Now, id: GroupId, context: u64, out: &mut Effects<Node>) {
+        let Some(group) = self.groups.get_mut(&id).filter(|group| !group.is_weary()) else {
+            return;
+        };
         let seed = self.rng.next_u64();
-        let Some(group) = self.groups.get_mut(&id) else { return };
         if group.is_quarantined() {
             if let Some(read) = group.reads.remove(&context) {
                 self.answer_read(now, id, read.asker, Outcome::NotLeader(None), out);
@@ -193,6 +212,10 @@ impl Node {
                 let read = group.reads.remove(&context).expect("just seen");
                 let outcome = group.attest(&read.body.operation, outcome);
                 group.heat.note(now, &read.body.operation, false);
+                group.toil += group.machine.work();
+                if group.is_weary() {
+                    self.apply_later(now, id, out);
+                }
                 self.answer_read(now, id, read.asker, outcome, out);
             }
             Err(NotYet::Missing(ticket)) => {
@@ -212,6 +235,11 @@ impl Node {
 }
 
 impl Group {
+    /// Whether reads wait for the next turn.
+    pub(crate) fn is_weary(&self) -> bool {
+        self.toil > TOIL
+    }
+
     /// Whoever still waits for a read so old has asked again since. One that waits for its load is let finish.
     fn drop_old_reads(&mut self, now: Now, patience: Duration) {
         let old = self.reads.iter().take_while(|(_, read)| now.mono.since(read.came) > patience);

@@ -39,4 +39,5 @@ fn the_middle_is_short_and_between() {
     assert_eq!(of(&["a", "b", "b", "b"]), Some("b".into()));
     assert_eq!(of(&["a", "a"]), None);
     assert_eq!(of(&[]), None);
+    assert_eq!(middle(vec![b"a\xff", b"b\xff"]), Some("b".into()), "what follows may be no text");
 }

@@ -294,6 +294,15 @@ fn a_node_that_has_just_joined_allows_no_more_than_others() {
 }
 
 #[test]
+fn a_node_that_has_just_joined_calls_no_right_password_wrong() {
+    for (line, answer) in [("AUTH u x", "+OK"), ("HELLO 3 AUTH u x", "%")] {
+        let mut trio = Trio::after(&["ACL SETUSER u on >x ~* +@all"]);
+        trio.join(0);
+        assert!(trio.run(3, 1, &[line]).starts_with(answer), "{line}");
+    }
+}
+
+#[test]
 fn a_password_that_is_configured_later_keeps_strangers_out() {
     let mut trio = Trio::after(&["ACL SETUSER default -flushall"]);
     let mut config = config(1);

@@ -469,3 +469,17 @@ fn what_would_be_split_again_is_not_merged() {
     });
     assert!(first == second && trio.shares().len() > 1);
 }
+
+#[test]
+fn keys_that_give_no_bound_are_told_of() {
+    let sizes = crate::Sizes { split_bytes: 1_000, split_rate: 0, merge_bytes: 0 };
+    let mut trio = Trio::with(256 << 10, |n| Config { sizes, ..config(n) });
+    trio.does(&["KEYSPACE CREATE r PARTITION BY range"]);
+    (0..40).for_each(|n| trio.does(&[&format!("SET r:eu,{n} {}", "v".repeat(100))]));
+    trio.turns(10_000);
+    let told = trio.events.iter().filter(|(_, it)| matches!(it, crate::Event::Unsplit { .. }));
+    assert_eq!(told.count(), 1);
+    let words: [&[u8]; 5] = [b"KEYSPACE", b"SPLIT", b"r", b"AT", b"\x80"];
+    let said = trio.run_all(0, crate::ConnId(1), vec![words.into_iter().collect()]);
+    assert!(said.starts_with("-ERR expected text"), "{said}");
+}

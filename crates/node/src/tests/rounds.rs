@@ -143,6 +143,32 @@ fn reads_of_one_turn_are_confirmed_by_one_round_trip() {
     assert_eq!(trio.replies.len() as u64, CLIENTS);
 }
 
+#[test]
+fn long_reads_take_turns_and_none_is_done_twice() {
+    const READS: u64 = 400;
+    let (mut trio, leader) =
+        crowded(|n| Config { misses: (0, 1), max_value: 8 << 20, ..config(n) });
+    let follower = (leader + 1) % 3;
+    assert_eq!(trio.run(leader, 1, &["SETRANGE long 4200000 x"]), ":4200001");
+    trio.turns(1_000);
+    trio.replies.clear();
+    for conn in (1_000..1_000 + READS).map(ConnId) {
+        trio.ask(follower, Request::Open { conn, address: "here".into() });
+        let commands = vec![["BITCOUNT", "long"].iter().collect()];
+        trio.ask(follower, Request::Commands { conn, commands });
+        if conn.0 % 100 == 0 {
+            trio.turn();
+        }
+    }
+    for _ in 0..READS + 10 {
+        let before = trio.replies.len();
+        trio.turn();
+        assert!(trio.replies.len() <= before + 1, "the node did nothing else for long");
+    }
+    assert_eq!(trio.replies.iter().filter(|(.., said)| said == ":4").count() as u64, READS);
+    assert!(trio.nodes[leader].0.core().groups.values().all(|group| group.reads.is_empty()));
+}
+
 /// What a follower answers to a read that comes after a write, while the answer to an earlier question is on its way.
 fn read_behind_another(planted: Planted) -> String {
     let (mut trio, leader) = crowded(|n| Config { planted, misses: (0, 1), ..config(n) });

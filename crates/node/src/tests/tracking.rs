@@ -322,4 +322,37 @@ fn a_node_whose_disk_hangs_leaves_nobody_with_old_values() {
     trio.turns(5_000);
     assert!(trio.given(follower, 1).contains("invalidate"));
     assert!(trio.run(follower, 1, &["GET a"]).contains("invalidate"));
+    let now = Now { mono: Instant(trio.now), ..Now::default() };
+    assert!(!trio.nodes[follower].0.core().is_ready(now), "it stands in for nobody");
+}
+
+#[test]
+fn a_node_that_hears_and_is_not_heard_leaves_nobody_with_old_values() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    trio.turns(20_000); // Leaders are spread by now.
+    let (leader, follower) = (trio.leader(DEFAULT_GROUP), trio.follower(DEFAULT_GROUP));
+    tracks(&mut trio, follower, "GET a");
+    trio.turns(10_000);
+    assert_eq!(trio.given(follower, 1), "", "its questions are answered");
+    for turn in 0..4_000 {
+        if turn % 20 == 0 {
+            let commands = vec![["INCR", "other"].iter().collect()];
+            trio.ask(leader, Request::Commands { conn: ConnId(2), commands });
+        }
+        trio.mail.retain(|(from, ..)| *from != NodeId(follower as u64 + 1));
+        trio.turn();
+    }
+    assert!(trio.given(follower, 1).contains("invalidate"));
+    trio.turns(5_000);
+    assert_eq!(trio.run(follower, 1, &["GET a"]), "$1 1", "it may be kept again");
+}
+
+#[test]
+fn nothing_is_kept_while_keys_may_change_their_group_unnoticed() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    trio.turns(20_000);
+    tracks(&mut trio, 0, "GET a");
+    trio.stop_the_catalog();
+    trio.turns(8_000);
+    assert!(trio.run(0, 1, &["GET a"]).contains("invalidate"));
 }

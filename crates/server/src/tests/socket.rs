@@ -137,3 +137,16 @@ fn the_first_end_in_the_chain_is_known_whatever_the_times_of_the_files() {
         assert_eq!(tls.outlook(), Outlook { end: Some(end), is_spoiled: false });
     }
 }
+
+#[test]
+fn a_certificate_that_peers_would_refuse_is_told_of() {
+    let dir = tempfile::tempdir().unwrap();
+    let tls = tls(dir.path());
+    let key = std::fs::read_to_string(dir.path().join("key")).unwrap();
+    let mut params = rcgen::CertificateParams::default();
+    params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
+    let made = params.self_signed(&rcgen::KeyPair::from_pem(&key).unwrap()).unwrap();
+    std::fs::write(dir.path().join("crt"), made.pem()).unwrap();
+    tls.look_again();
+    assert!(tls.outlook().is_spoiled);
+}

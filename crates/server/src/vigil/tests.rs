@@ -11,7 +11,12 @@ fn each_change_is_told_once() {
         (95, true, &[News::Room]),
         (99, true, &[]),
     ] {
-        let vitals = Vitals { memory_used, memory_limit: 100, answering: vec![(peer, answers)] };
+        let vitals = Vitals {
+            memory_used,
+            memory_limit: 100,
+            answering: vec![(peer, answers)],
+            disk_hangs: false,
+        };
         assert_eq!(told.news(&vitals), news, "at {memory_used}");
     }
     assert_eq!(told.news(&Vitals { memory_used: 1, ..Vitals::default() }), [], "no ceiling");

@@ -151,3 +151,42 @@ fn a_client_with_an_authority_of_its_own_does_not_pass_for_a_node() {
     let said = link.read(&mut [0]).expect_err("no node").to_string();
     assert!(said.contains("fatal alert"), "{said}");
 }
+
+#[test]
+fn a_lost_folder_founds_no_second_cluster_because_tls_fails() {
+    let [ours, other] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+    let [good, bad] = [&ours, &other].map(|dir| {
+        certificates(dir.path(), "node");
+        tls(dir.path(), "accepted", "required")
+    });
+    let refuses = |theirs: &str, own: &[(&str, &str)]| {
+        let mut cluster = Cluster::start(theirs);
+        cluster.kill(1);
+        std::fs::remove_dir_all(cluster.folder(1)).expect("ours");
+        for (own, why) in own {
+            cluster.configure(own);
+            let text = cluster.config(1);
+            let alone = cluster
+                .write_config("alone.toml", text.split_once("[[join]]").expect("a founder").0);
+            let mut first =
+                Process::start(&["node", "bootstrap", "--config", alone.to_str().expect("a path")]);
+            assert!(!first.ended().success());
+            let said = first.err_to_the_end();
+            assert!(said.contains(&format!("TLS with it fails: {why}")), "{said}");
+        }
+    };
+    refuses(&good, &[(&bad, "received fatal alert"), ("", "it speaks it")]);
+    refuses("", &[(&good, "it speaks none")]);
+}
+
+#[test]
+fn an_authority_is_never_overwritten() {
+    let dir = tempfile::tempdir().expect("a folder");
+    certificates(dir.path(), "node");
+    let authority = || std::fs::read(dir.path().join("authority.crt")).expect("it was made");
+    let (before, path) = (authority(), dir.path().to_str().expect("a path"));
+    assert!(!Process::start(&["certificates", path, "--name", "authority"]).ended().success());
+    std::fs::remove_file(dir.path().join("authority.key")).expect("it was made");
+    assert!(!Process::start(&["certificates", path]).ended().success());
+    assert_eq!(authority(), before);
+}
