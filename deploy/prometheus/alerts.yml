@@ -48,7 +48,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "the disk of {{ $labels.instance }} does not sync" }
       - alert: AtollReplicaLags
-        expr: atoll_raft_last_index < on (job, keyspace) group_left max by (job, keyspace) (atoll_raft_last_index offset 2m)
+        expr: atoll_raft_last_index < on (job, keyspace) group_left max by (job, keyspace) (atoll_raft_applied_index offset 2m) unless atoll_damaged == 1
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.keyspace }} is more than two minutes behind on {{ $labels.instance }}" }

@@ -38,6 +38,8 @@ pub struct Group {
     pub(crate) applying: bool,
     /// The work of its reads since they last waited for that.
     pub(crate) toil: u64,
+    /// Whether the word that brings that turn is on its way.
+    pub(crate) goes_on: bool,
     /// The indexes of the last entries in a row that only moved the time on.
     pub(crate) ticks: core::ops::Range<u64>,
     /// Reads by number: waiting for confirmation, or for the state to reach their index.
@@ -219,6 +221,7 @@ impl Group {
             paused: None,
             applying: false,
             toil: 0,
+            goes_on: false,
             ticks: 0..0,
             reads: Numbered::default(),
             next_context: 0,

@@ -382,8 +382,13 @@ impl Node {
 
     fn apply_later(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         self.leisure.gives_way = self.has_leisure(now, id);
-        let group = self.groups.get_mut(&id).expect("it has entries to apply");
-        if !core::mem::replace(&mut group.applying, true) {
+        self.groups.get_mut(&id).expect("it has entries to apply").applying = true;
+        self.go_on_later(id, out);
+    }
+
+    fn go_on_later(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        let Some(group) = self.groups.get_mut(&id) else { return };
+        if !core::mem::replace(&mut group.goes_on, true) {
             // Early: it promises nothing.
             out.send_early(self.identity.node, self.packet(Content::Applying { group: id }));
         }
@@ -393,7 +398,7 @@ impl Node {
     pub(crate) fn go_on(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         self.leisure.gives_way = false;
         if let Some(group) = self.groups.get_mut(&id) {
-            group.applying = false;
+            (group.applying, group.goes_on) = (false, false);
             self.apply(now, id, out);
             self.resume_reads(now, id, out);
         }

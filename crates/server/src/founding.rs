@@ -86,6 +86,7 @@ async fn hear(stream: TcpStream, from: SocketAddr, tls: Option<Rc<Tls>>) -> Hear
     let (is_tls, is_plain) = (first.starts_with(&HANDSHAKE), first.ends_with(&[GREETING, VERSION]));
     match peer::first_words(stream, tls.as_deref()).await {
         Ok((greeting, _)) => Heard::Greeting(greeting),
+        Err(LinkError::Io(why)) if shows_no_certificate(&why) => Heard::Noise,
         Err(LinkError::Io(why)) if why.kind() == InvalidData && (is_tls || is_plain) => {
             let what =
                 if is_tls { why.to_string() } else { "it speaks none, and this node does".into() };
@@ -96,4 +97,10 @@ async fn hear(stream: TcpStream, from: SocketAddr, tls: Option<Rc<Tls>>) -> Hear
         }
         Err(_) => Heard::Noise,
     }
+}
+
+/// A check of health, say: every node shows one.
+fn shows_no_certificate(why: &std::io::Error) -> bool {
+    let why = why.get_ref().and_then(|why| why.downcast_ref());
+    why == Some(&tokio_rustls::rustls::Error::NoCertificatesPresented)
 }

@@ -115,6 +115,7 @@ impl Run<'_> {
             | Told::Outrun { .. }
             | Told::CopyEnded { .. }
             | Told::Unspooled { .. }
+            | Told::Unsplit { .. }
             | Told::WitnessFull { .. } => {}
         }
         Ok(())

@@ -7,8 +7,9 @@ use crate::machine::NotYet;
 use crate::message::GroupId;
 use crate::proposal::{Body, Item, Operation, Outcome};
 use crate::state::Node;
+use alloc::collections::BTreeSet;
 use protocol::{Effects, Input};
-use stdx::{Duration, Mutant, NodeId, Now};
+use stdx::{Duration, Mutant, NodeId, Now, WallClock};
 
 /// More reads of one group do not wait: who is refused asks again.
 const MOST: usize = 1 << 16;
@@ -47,11 +48,6 @@ impl Node {
         let loads = |read: &PendingRead| read.loading.is_some() && read.asker == asker;
         if self.on_disk.contains(&id) && group.reads.values().any(loads) {
             return; // Asked again because the disk is slow: a second load would make it slower.
-        }
-        let queues =
-            |read: &PendingRead| matches!(read.proof, Proof::Index(_)) && read.asker == asker;
-        if group.is_weary() && group.reads.values().any(queues) {
-            return; // The same, because of the reads before it.
         }
         group.next_context += 1;
         let context = group.next_context;
@@ -153,6 +149,7 @@ impl Node {
     pub(super) fn resume_reads(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
         if let Some(group) = self.groups.get_mut(&id).filter(|group| group.is_weary()) {
             group.toil = 0;
+            group.drop_repeated_reads();
             group.drop_old_reads(now, self.config.request_timeout);
             self.run_reads(now, id, out);
         }
@@ -207,15 +204,29 @@ impl Node {
             self.answer_read(now, id, asker, outcome, out);
             return;
         }
-        match group.machine.read(wall, seed, self.level, &read.body, read.shortfalls) {
+        self.read_state(now, (id, context), (wall, seed), out);
+    }
+
+    fn read_state(
+        &mut self,
+        now: Now,
+        (id, context): (GroupId, u64),
+        (wall, seed): (WallClock, u64),
+        out: &mut Effects<Node>,
+    ) {
+        let group = self.groups.get_mut(&id).expect("it has the read");
+        let read = group.reads.get_mut(&context).expect("it is ready");
+        let found = group.machine.read(wall, seed, self.level, &read.body, read.shortfalls);
+        // These two are found before any work is begun.
+        if !matches!(found, Ok(Outcome::Stale(_)) | Err(NotYet::Missing(_))) {
+            group.toil += group.machine.work();
+        }
+        let is_last = group.toil > TOIL;
+        match found {
             Ok(outcome) => {
                 let read = group.reads.remove(&context).expect("just seen");
                 let outcome = group.attest(&read.body.operation, outcome);
                 group.heat.note(now, &read.body.operation, false);
-                group.toil += group.machine.work();
-                if group.is_weary() {
-                    self.apply_later(now, id, out);
-                }
                 self.answer_read(now, id, read.asker, outcome, out);
             }
             Err(NotYet::Missing(ticket)) => {
@@ -229,15 +240,37 @@ impl Node {
                 }
                 self.run_read(now, id, context, out);
             }
-            Err(NotYet::Due) => self.tick(now, id, out),
+            Err(NotYet::Due) => {
+                self.tick(now, id, out);
+                let group = self.groups.get_mut(&id).expect("just seen");
+                // Tried in vain in every turn, it would leave none to those behind it.
+                if let (true, Some(tick), Some(read)) =
+                    (is_last, group.tick, group.reads.get_mut(&context))
+                {
+                    read.proof = Proof::Index(tick);
+                }
+            }
+        }
+        if is_last {
+            self.go_on_later(id, out);
         }
     }
 }
 
 impl Group {
     /// Whether reads wait for the next turn.
-    pub(crate) fn is_weary(&self) -> bool {
+    fn is_weary(&self) -> bool {
         self.toil > TOIL
+    }
+
+    /// Who asks again while its read stands in line would make the line longer.
+    fn drop_repeated_reads(&mut self) {
+        let (mut in_line, applied) = (BTreeSet::new(), self.machine.applied());
+        self.reads.retain(|PendingRead { asker, proof, .. }| {
+            let asker = (asker.node, asker.life, asker.number);
+            let is_ready = matches!(proof, Proof::Index(index) if *index <= applied);
+            if is_ready { in_line.insert(asker) } else { !in_line.contains(&asker) }
+        });
     }
 
     /// Whoever still waits for a read so old has asked again since. One that waits for its load is let finish.

@@ -145,7 +145,7 @@ fn reads_of_one_turn_are_confirmed_by_one_round_trip() {
 
 #[test]
 fn long_reads_take_turns_and_none_is_done_twice() {
-    const READS: u64 = 400;
+    const READS: u64 = 520;
     let (mut trio, leader) =
         crowded(|n| Config { misses: (0, 1), max_value: 8 << 20, ..config(n) });
     let follower = (leader + 1) % 3;
@@ -167,6 +167,31 @@ fn long_reads_take_turns_and_none_is_done_twice() {
     }
     assert_eq!(trio.replies.iter().filter(|(.., said)| said == ":4").count() as u64, READS);
     assert!(trio.nodes[leader].0.core().groups.values().all(|group| group.reads.is_empty()));
+}
+
+#[test]
+fn long_reads_that_meet_a_due_key_take_turns_too_and_let_others_pass() {
+    let (mut trio, leader) =
+        crowded(|n| Config { misses: (0, 1), max_value: 8 << 20, ..config(n) });
+    trio.run(leader, 1, &["SETRANGE long 4200000 x"]);
+    trio.turns(1_000);
+    trio.run(leader, 1, &["SET due 1 PX 10"]);
+    // No tick is committed, and reads are confirmed.
+    trio.loses = |it| matches!(it, Content::Raft { message: Message::Append { .. }, .. });
+    trio.turns(20);
+    trio.replies.clear();
+    for conn in (10..20).map(ConnId) {
+        let commands = vec![["BITCOUNT", "long"].iter().collect(), ["GET", "due"].iter().collect()];
+        trio.ask(leader, Request::Commands { conn, commands });
+    }
+    trio.get(leader, 1);
+    trio.turns(8);
+    assert!(trio.replies.is_empty(), "all were tried in one turn");
+    trio.turns(10);
+    assert_eq!(trio.replies, [(leader, ConnId(1), "$1 1".into())]);
+    trio.loses = |_| false;
+    trio.turns(1_000);
+    assert_eq!(trio.replies.iter().filter(|(.., said)| said == ":4 $-1").count(), 10);
 }
 
 /// What a follower answers to a read that comes after a write, while the answer to an earlier question is on its way.

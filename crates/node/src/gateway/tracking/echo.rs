@@ -28,8 +28,9 @@ impl Node {
         for (id, group) in self.groups.iter() {
             let leader = group.leader_node();
             let follows = !group.raft.is_leading() && !group.info.is_witness();
-            // Of the others the lost leader has told already.
-            if follows && (leader.is_some() || *id == CATALOG_GROUP) {
+            // A witness that leads answers no such question, and takes no writes. A lost leader has told already.
+            let answers = |leader| group.full_nodes().any(|node| node == leader);
+            if follows && (*id == CATALOG_GROUP || leader.is_some_and(answers)) {
                 asked.entry(leader).or_insert(*id);
             }
         }
