@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 pub(crate) struct Sideline(OnceCell<(Handle, oneshot::Sender<()>)>);
 
 impl Sideline {
-    /// Runs a task there; it is ended if nobody waits for it any more. Its sockets stay with the runtime that made them.
+    /// Runs a task there; it is ended if nobody waits for it any more. Its sockets stay with their runtime.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         task: impl Future<Output = io::Result<T>> + Send + 'static,

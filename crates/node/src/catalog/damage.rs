@@ -34,7 +34,7 @@ impl Partition {
     }
 
     /// Whether it may be. A move that goes on though it is recalled has made its targets voters.
-    pub(super) fn may_need(&self, nodes: &[NodeId]) -> bool {
+    pub(crate) fn may_need(&self, nodes: &[NodeId]) -> bool {
         let lacks = |voters| self.lacks_majority(voters, |node| nodes.contains(&node));
         let recalled = self.move_underway().filter(|it| it.stage == Stage::Recalled);
         lacks(self.serving()) || recalled.is_some_and(|it| lacks(&it.to))

@@ -27,7 +27,7 @@ use crate::quorum::is_leaderless;
 use crate::state::Node;
 use alloc::collections::VecDeque;
 use protocol::Effects;
-use stdx::Now;
+use stdx::{NodeId, Now};
 use wire::resp::Reply;
 
 /// A keyspace on its way, driven by the catalog's leader.
@@ -70,10 +70,26 @@ impl Declaration {
         } else if catalog.hides_keys() {
             return None; // Keys that change hands could be counted nowhere.
         } else {
-            let stays = |it: &Keyspace| catalog.has_replicas(it) && !catalog.is_dropping(&it.name);
-            (Step::Fence, groups_of(&|it| stays(it) && !catalog.is_pure(&it.name)))
+            (Step::Fence, groups_of(&|it| catalog.is_fenced(it)))
         };
         Some(Declaration { epoch: keyspace.epoch, groups, step, found: 0, op: 0 })
+    }
+}
+
+impl Catalog {
+    /// Whether a declaration must fence a keyspace, and count in it.
+    fn is_fenced(&self, it: &Keyspace) -> bool {
+        let stays = self.has_replicas(it) && !self.is_dropping(&it.name);
+        stays && !is_leaderless(it.contract.replication) && !self.is_pure(&it.name)
+    }
+
+    /// A partition for which the declaration of a new name would wait. Keys with its prefix would wait as long in
+    /// `default`, which is sound; if that is not, there is nothing to spare them.
+    pub(super) fn stands_in_the_way(&self, name: &str, silent: &[NodeId]) -> Option<&str> {
+        let mut others =
+            self.partitions().filter(|(it, _)| it.name != "default" && self.is_fenced(it));
+        let lost = others.find(|(_, it)| it.may_need(silent)).filter(|_| self.get(name).is_none());
+        lost.map(|(_, it)| it.name.as_str())
     }
 }
 

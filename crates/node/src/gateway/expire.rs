@@ -222,6 +222,9 @@ impl Node {
 
     /// Which keyspace lacks which quorum.
     fn no_quorum(&self, now: Now, group: GroupId) -> String {
+        if self.catalog().is_past(group) {
+            return "the partition has ended meanwhile, by a drop or a merge".into();
+        }
         let name = if group == crate::catalog::CATALOG_GROUP {
             "catalog"
         } else {

@@ -150,7 +150,15 @@ impl Node {
             // Once it is announced keys with its prefix wait for the count, and that for the whole copy.
             return self.wait_for_catalog(now, id, commands);
         }
-        let change = match self.silent_nodes(now) {
+        let silent = self.silent_nodes(now);
+        if let Some(lost) = self.catalog().stands_in_the_way(&name, &silent) {
+            let refusal = Reply::err(format!(
+                "CLUSTERDOWN no quorum: keyspace {lost} may have keys that begin with `{name}:`, and cannot be asked"
+            ));
+            commands.iter().for_each(|args| self.conn(id).failed(args, &refusal));
+            return self.gateway.ready.push_back(id);
+        }
+        let change = match silent {
             silent if silent.is_empty() || self.level < crate::level::CREATE_WITHOUT => change,
             silent => change.without(silent),
         };

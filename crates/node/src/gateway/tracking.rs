@@ -396,7 +396,7 @@ impl Node {
         }
     }
 
-    /// Whether a disk here hangs or is full, or the node is not heard. Its replicas go on hearing their leaders, but not
+    /// Whether a disk here hangs or is full, or the node is not heard. Its replicas hear their leaders, but not
     /// of what is written.
     pub(crate) fn falls_behind(&mut self, does: bool) {
         if !core::mem::replace(&mut self.gateway.tracked.is_behind, does) && does {

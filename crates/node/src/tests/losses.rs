@@ -380,6 +380,21 @@ fn a_drop_waits_for_a_majority_that_is_silent_and_not_named() {
 }
 
 #[test]
+fn a_declaration_that_would_wait_for_a_lost_keyspace_locks_no_keys_of_default() {
+    let mut cluster = with_keyspace_aside();
+    ["SET user:1 precious", "SELECT q", "SET foo:1 strays", "SELECT 0"]
+        .into_iter()
+        .for_each(|it| cluster.does(it));
+    (5..7).for_each(|n| cluster.crash(n));
+    cluster.pass(8_000);
+    let said = cluster.says("KEYSPACE CREATE user");
+    assert!(said.starts_with("-CLUSTERDOWN no quorum: keyspace q may have keys"), "{said}");
+    assert_eq!(cluster.says("GET user:1"), "$8 precious");
+    cluster.does("KEYSPACE DROP q WITHOUT 6,7");
+    cluster.does("KEYSPACE CREATE other");
+}
+
+#[test]
 fn nodes_that_return_after_a_drop_without_them_forget_the_keyspace() {
     let mut cluster = with_keyspace_aside();
     let group = cluster.core(0).catalog().get("q").unwrap().partitions[0].group;
