@@ -176,6 +176,8 @@ pub(crate) struct Conn {
     pub(crate) backup: Option<backup::Begun>,
     /// The catalog did not answer: what is shown next may be out of date.
     pub(crate) is_unconfirmed: bool,
+    /// Whether it is among those that are ready since it was told something.
+    pub(crate) is_notified: bool,
     /// What it wants to hear of what it has read.
     pub(crate) tracking: Option<tracking::Tracking>,
     /// The channels it listens to, by their kind: each answer to SUBSCRIBE counts them.

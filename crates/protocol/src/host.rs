@@ -17,6 +17,8 @@ use wire::{Batch, Wire};
 const BATCH_INPUTS: usize = 256;
 /// No more inputs of a batch are stepped once they have persisted this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
+/// After each so many inputs the machine is asked whether there is time for more.
+const GLANCE: usize = 8;
 
 /// While so many effects wait for the disk, further messages to peers are lost, as a link might lose them.
 const HELD: usize = 1 << 16;
@@ -61,6 +63,8 @@ pub struct Host<P: Protocol> {
     /// How many have left that queue.
     stepped: u64,
     capacity: usize,
+    /// Whether requests have taken all the time of the last turn.
+    is_thronged: bool,
     /// Stamped effects in order of emission; stamps never decrease.
     held: VecDeque<(Position, Held<P>)>,
     staged: Batch,
@@ -90,6 +94,7 @@ impl<P: Protocol> Host<P> {
             inputs: VecDeque::new(),
             stepped: 0,
             capacity,
+            is_thronged: false,
             held: VecDeque::new(),
             staged: Batch::new(durable),
             spare: None,
@@ -196,8 +201,24 @@ impl<P: Protocol> Host<P> {
     /// Steps one batch. `clock` is called after the last input of the batch was taken, never before: else a
     /// pause in between lets a read pass a check with the time from before it.
     pub fn turn(&mut self, clock: &mut dyn FnMut() -> Now, actions: &mut VecDeque<Action<P>>) {
+        self.turn_while(clock, &mut || true, actions);
+    }
+
+    /// The same, and the batch ends early once the machine no longer `has_time`. If that was among requests, messages go
+    /// first in the next: peers must be heard within an election timeout, however many clients ask for something slow.
+    /// To the core it is as if those requests had come later.
+    pub fn turn_while(
+        &mut self,
+        clock: &mut dyn FnMut() -> Now,
+        has_time: &mut dyn FnMut() -> bool,
+        actions: &mut VecDeque<Action<P>>,
+    ) {
         if self.stopped {
             return;
+        }
+        let is_request = |input: &Input<P>| matches!(input, Input::Request(_));
+        if core::mem::take(&mut self.is_thronged) {
+            self.inputs.make_contiguous().sort_by_key(is_request); // Stable.
         }
         let batch = self.inputs.len().min(BATCH_INPUTS);
         let mut now = clock();
@@ -206,11 +227,17 @@ impl<P: Protocol> Host<P> {
         }
         self.effects.durable = self.durable;
         let enough = self.staged.bytes_len() + BATCH_BYTES;
-        for _ in 0..batch {
+        let mut has_served = false;
+        for count in 1..=batch {
             self.stepped += 1;
             let input = self.inputs.pop_front().expect("counted above");
+            has_served |= is_request(&input);
             self.step(now, input);
             if self.staged.bytes_len() >= enough {
+                break;
+            }
+            if count % GLANCE == 0 && !has_time() {
+                self.is_thronged = has_served; // Else messages would keep requests out for good.
                 break;
             }
         }
@@ -340,6 +367,7 @@ where
             inputs: self.inputs.clone(),
             stepped: self.stepped,
             capacity: self.capacity,
+            is_thronged: self.is_thronged,
             held: self.held.clone(),
             staged: self.staged.clone(),
             spare: None,

@@ -116,6 +116,23 @@ fn behind_a_disk_that_hangs_only_so_many_messages_wait() {
 }
 
 #[test]
+fn messages_pass_requests_that_take_all_the_time_and_do_not_keep_them_out() {
+    let (mut host, mut actions) = (host(), VecDeque::new());
+    (0..20).for_each(|n| host.request(Ask::SayEarly(n)).ok().unwrap());
+    (0..16).for_each(|n| assert!(host.receive(PEER, Number(n))));
+    let mut turn = |host: &mut Host<Core>| {
+        host.turn_while(&mut Now::default, &mut || false, &mut actions);
+        (actions.len(), host.core().heard.len())
+    };
+    assert_eq!([(); 3].map(|()| turn(&mut host)), [(8, 0), (8, 8), (8, 16)]);
+    (16..20).for_each(|n| assert!(host.receive(PEER, Number(n))));
+    assert_eq!([(); 2].map(|()| turn(&mut host)), [(16, 16), (20, 20)]);
+    assert!(host.core().heard.is_sorted());
+    let sent: Vec<_> = (0..20).map(|n| std::format!("send {n}")).collect();
+    assert_eq!(kinds(&mut actions), sent);
+}
+
+#[test]
 fn one_write_at_a_time_and_the_next_takes_all_that_gathered() {
     let (mut host, mut actions) = (host(), VecDeque::new());
     for n in 0..3 {

@@ -28,6 +28,8 @@ use wire::Batch;
 const FAREWELL: Duration = Duration::from_millis(250);
 /// How long it waits for others to lead in its place: beyond that an election without it would have been quicker.
 const HANDOVER: Duration = Duration::from_millis(600);
+/// A turn takes no more inputs after about so long: less than a heartbeat, many times a full batch of usual commands.
+const TURN: Duration = Duration::from_millis(20);
 
 /// Nodes that stop together: each holds a receiver until it has drained.
 pub(crate) type Company = (watch::Sender<()>, watch::Receiver<()>);
@@ -329,7 +331,16 @@ impl<P: Served> Turns<P> {
         let due = host.deadline().is_some_and(|at| at <= clock::mono());
         if due || host.ready() {
             self.shard.links.tell(&mut host);
-            host.turn(&mut || clock::within(self.clock_error), &mut self.actions);
+            let mut until = None;
+            let mut has_time = || {
+                let now = clock::mono();
+                now < *until.get_or_insert(now + TURN)
+            };
+            host.turn_while(
+                &mut || clock::within(self.clock_error),
+                &mut has_time,
+                &mut self.actions,
+            );
         }
         drop(host);
         self.carry_out();

@@ -122,6 +122,13 @@ pub fn lost(db: &Db, cx: Context, args: &Args, key: &[u8]) -> Option<Reply> {
     args.is(0, "xreadgroup").then(|| streams::lost(args, stream))?
 }
 
+/// The consumer group of a command that waits, if it has one. [`offers`] and [`lost`] say the same of all who wait in
+/// one group: who asks for its history is answered at once.
+pub fn consumer_group(args: &Args) -> Option<&[u8]> {
+    let reading = args.is(0, "xreadgroup").then(|| Reading::parse(args).ok())??;
+    reading.group.map(|(group, _)| group)
+}
+
 /// The command of a client that waits from now on: `$` is the last entry that there is now.
 pub fn settled(db: &Db, cx: Context, args: &Args) -> Args {
     let view = View::new(db, cx);

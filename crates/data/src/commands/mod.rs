@@ -26,7 +26,9 @@ mod streams;
 mod strings;
 
 pub use answer::LONGEST_REPLY;
-pub use blocking::{awaited, lost, may_wait, offers, only, patience, settled, with_patience};
+pub use blocking::{
+    awaited, consumer_group, lost, may_wait, offers, only, patience, settled, with_patience,
+};
 
 use crate::number;
 use crate::spec::{Keys, Spec, lookup, wrong_arity};

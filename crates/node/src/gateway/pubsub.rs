@@ -127,7 +127,9 @@ impl Gateway {
             return;
         }
         say(conn);
-        self.ready.push_back(id);
+        if !core::mem::replace(&mut conn.is_notified, true) {
+            self.ready.push_back(id);
+        }
         if conn.given + conn.out.len() > SLOW_BYTES {
             self.lagging.insert(id);
         }

@@ -43,6 +43,7 @@ impl Node {
             evidence: None,
             backup: None,
             is_unconfirmed: false,
+            is_notified: false,
             tracking: None,
             listens: Default::default(),
             queue: Default::default(),
@@ -163,6 +164,7 @@ impl Node {
             conn.is_stranger = !conn.authenticated;
             out.output_early(Output::Stranger { conn: id, is: conn.is_stranger }); // It promises nothing.
         }
+        conn.is_notified = false;
         conn.flush(id, out);
         if conn.closing && conn.busy.is_none() {
             out.output_early(Output::Close { conn: id, flush: true }); // Everything before was handed over.

@@ -4,7 +4,7 @@
 use super::pump::Known;
 use crate::message::GroupId;
 use crate::state::Node;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use data::script::Reach;
 use data::{Group, Spec};
 use stdx::Bytes;
@@ -19,6 +19,8 @@ pub(crate) struct Scripts {
     /// By digest: when it was last used, and its text.
     texts: BTreeMap<String, (u64, Bytes)>,
     used: BTreeMap<u64, String>,
+    /// Those that are known to compile: each client of a fleet loads the same.
+    checked: BTreeSet<String>,
     bytes: usize,
     uses: u64,
 }
@@ -38,10 +40,21 @@ impl Scripts {
             while self.bytes > KEPT {
                 let (_, oldest) = self.used.pop_first().expect("they have bytes");
                 let (_, text) = self.texts.remove(&oldest).expect("both or neither");
+                self.checked.remove(&oldest);
                 self.bytes -= text.len();
             }
         }
         digest
+    }
+
+    /// The same, if it compiles.
+    fn load(&mut self, text: &[u8]) -> Result<String, Reply> {
+        if !self.checked.contains(&data::script::digest(text)) {
+            data::script::check(text)?;
+        }
+        let digest = self.keep(text);
+        self.checked.extend(self.texts.contains_key(&digest).then(|| digest.clone()));
+        Ok(digest)
     }
 
     /// The text of this digest, which is used now.
@@ -98,10 +111,9 @@ impl Node {
     pub(super) fn script(&mut self, args: &Args) -> Reply {
         let sub = String::from_utf8_lossy(args.get(1)).to_lowercase();
         match (sub.as_str(), args.len()) {
-            ("load", 3) => match data::script::check(args.get(2)) {
-                Ok(()) => Reply::bulk(self.gateway.scripts.keep(args.get(2))),
-                Err(error) => error,
-            },
+            ("load", 3) => {
+                self.gateway.scripts.load(args.get(2)).map_or_else(|error| error, Reply::bulk)
+            }
             ("exists", 3..) => {
                 let known =
                     |digest| Reply::int(u8::from(self.gateway.scripts.find(digest).is_some()));

@@ -41,6 +41,16 @@ struct Waiter {
 
 wire_struct!(Waiter { asker, args, until });
 
+/// The places of those who wait for one key, by their consumer group if they have one. The first of such a line answers
+/// for all of it: else each entry of a stream would cost as much as there are idle consumers.
+type Lines = BTreeMap<Option<Bytes>, BTreeSet<u64>>;
+
+impl Waiter {
+    fn line(&self) -> Option<Bytes> {
+        data::consumer_group(&self.args).map(Bytes::from)
+    }
+}
+
 /// All of a group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Waiters {
@@ -50,12 +60,10 @@ pub(crate) struct Waiters {
     ended: BTreeMap<Asker, Outcome>,
     // From here on derived from the queue.
     places: BTreeMap<Asker, u64>,
-    by_key: BTreeMap<Bytes, BTreeSet<u64>>,
+    by_key: BTreeMap<Bytes, Lines>,
     by_time: BTreeSet<(u64, u64)>,
     /// Those that put what they take elsewhere.
     movers: BTreeSet<u64>,
-    /// Consumers of groups: they hear of it if their stream is gone.
-    consumers: BTreeSet<u64>,
     bytes: usize,
     /// What ended in the entry being applied, for the gateways.
     news: Vec<(Asker, Outcome)>,
@@ -85,15 +93,14 @@ impl Waiters {
     }
 
     fn join(&mut self, place: u64, waiter: Waiter) {
+        let line = waiter.line();
         for key in data::awaited(&waiter.args) {
-            self.by_key.entry(Bytes::from(key)).or_default().insert(place);
+            let lines = self.by_key.entry(Bytes::from(key)).or_default();
+            lines.entry(line.clone()).or_default().insert(place);
         }
         self.by_time.extend(waiter.until.map(|until| (until, place)));
         if data::awaited(&waiter.args).count() < data::command_keys(&waiter.args).count() {
             self.movers.insert(place);
-        }
-        if waiter.args.is(0, "xreadgroup") {
-            self.consumers.insert(place);
         }
         self.places.insert(waiter.asker, place);
         self.bytes += waiter.args.bytes_len();
@@ -102,19 +109,20 @@ impl Waiters {
 
     fn leave(&mut self, place: u64) -> Option<Waiter> {
         let waiter = self.queue.remove(&place)?;
+        let line = waiter.line();
         for key in data::awaited(&waiter.args) {
-            if let Some(places) = self.by_key.get_mut(key) {
-                places.remove(&place);
-                if places.is_empty() {
-                    self.by_key.remove(key);
-                }
+            let Some(lines) = self.by_key.get_mut(key) else { continue };
+            if lines.get_mut(&line).is_some_and(|it| it.remove(&place) && it.is_empty()) {
+                lines.remove(&line);
+            }
+            if lines.is_empty() {
+                self.by_key.remove(key);
             }
         }
         if let Some(until) = waiter.until {
             self.by_time.remove(&(until, place));
         }
         self.movers.remove(&place);
-        self.consumers.remove(&place);
         self.places.remove(&waiter.asker);
         self.bytes -= waiter.args.bytes_len();
         Some(waiter)
@@ -206,9 +214,15 @@ impl Waiters {
         core::iter::successors(first, next).map(|asker| (asker.node, asker.life))
     }
 
-    /// Who has waited longest for a key, of those from `after` on.
-    fn next(&self, key: &[u8], after: u64) -> Option<u64> {
-        self.by_key.get(key)?.range(after..).next().copied()
+    /// The first of each line for a key.
+    fn heads(&self, key: &[u8]) -> BTreeMap<u64, Option<Bytes>> {
+        let lines = self.by_key.get(key).into_iter().flatten();
+        lines.filter_map(|(line, places)| Some((*places.first()?, line.clone()))).collect()
+    }
+
+    /// Who stands behind `place` in its line.
+    fn behind(&self, key: &[u8], (place, line): (u64, &Option<Bytes>)) -> Option<u64> {
+        self.by_key.get(key)?.get(line)?.range(place + 1..).next().copied()
     }
 
     /// Whether [`Waiters::reach`] could add any.
@@ -304,14 +318,18 @@ impl Keys {
         let one = self.db.planted().is(Mutant::EntryWakesOne);
         while let Some(key) = ready.pop_front() {
             self.turn_out(cx, &key);
-            let (mut after, mut last) = (0, None);
+            let (mut heads, mut last) = (self.waiters.heads(&key), None);
             while self.db.entry(&key).is_some()
-                && let Some(place) = self.waiters.next(&key, after)
+                && let Some((place, line)) = heads.pop_first()
             {
-                after = place + 1;
                 let args = &self.waiters.queue[&place].args;
-                if !data::offers(&self.db, cx, args, &key) {
-                    continue; // It waits for another type.
+                let is_offered = data::offers(&self.db, cx, args, &key);
+                if is_offered || line.is_none() {
+                    heads
+                        .extend(self.waiters.behind(&key, (place, &line)).map(|next| (next, line)));
+                }
+                if !is_offered {
+                    continue; // It waits for another type, or its group has had all.
                 }
                 let args = data::only(args, &key);
                 let replies = self.wake(cx, &args, &mut last);
@@ -355,12 +373,17 @@ impl Keys {
 
     /// Tells the consumers of groups that wait for a stream that is gone, or whose group is.
     fn turn_out(&mut self, cx: Context, key: &Bytes) {
-        let Waiters { consumers, by_key, queue, .. } = &self.waiters;
-        let waiting = by_key.get(key).into_iter().filter(|_| !consumers.is_empty()).flatten();
-        let lost = waiting
-            .filter(|place| consumers.contains(place))
-            .filter_map(|place| Some((*place, data::lost(&self.db, cx, &queue[place].args, key)?)));
-        for (place, reply) in lost.collect::<Vec<_>>() {
+        let Waiters { by_key, queue, .. } = &self.waiters;
+        let mut lost = BTreeMap::new();
+        for (_, places) in by_key.get(key).into_iter().flatten().filter(|(line, _)| line.is_some())
+        {
+            let reply =
+                places.first().and_then(|it| data::lost(&self.db, cx, &queue[it].args, key));
+            lost.extend(
+                reply.iter().flat_map(|reply| places.iter().map(|it| (*it, reply.clone()))),
+            );
+        }
+        for (place, reply) in lost {
             self.waiters.end(place, Outcome::Done(vec![reply]));
         }
     }

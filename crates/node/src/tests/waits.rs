@@ -283,6 +283,26 @@ fn an_entry_goes_to_all_who_read_and_to_one_of_a_group() {
 }
 
 #[test]
+fn each_group_serves_its_consumers_in_their_order_and_only_one_that_is_gone_turns_them_out() {
+    let mut trio = settled();
+    trio.run(0, 1, &["XGROUP CREATE s g 0 MKSTREAM", "XGROUP CREATE s h 0"]);
+    for (conn, group) in (10..).zip(["h", "g", "g", "h", "h", "g", "h"]) {
+        trio.ask(1, Request::Open { conn: ConnId(conn), address: "here".into() });
+        trio.send(
+            1,
+            conn,
+            &format!("XREADGROUP GROUP {group} c{conn} COUNT 1 BLOCK 0 STREAMS s >"),
+        );
+    }
+    let script = "redis.call('xadd','s','1-1','f','one')redis.call('xadd','s','1-2','f','two')";
+    trio.send(0, 1, &format!("EVAL {script} 1 s"));
+    trio.send(0, 1, "XGROUP DESTROY s h");
+    let heard = (10..17).map(|conn| trio.given(1, conn).rsplit(' ').next().map(String::from));
+    let heard: Vec<String> = heard.flatten().collect();
+    assert_eq!(heard, ["one", "one", "two", "two", "exists", "", "exists"]);
+}
+
+#[test]
 fn who_waits_for_a_group_hears_that_it_is_gone() {
     let mut trio = settled();
     for (gone, said) in [

@@ -23,7 +23,7 @@ pub(in crate::commands) struct Reading<'a> {
     pub(in crate::commands) block_at: usize,
     count: Option<usize>,
     /// The group and the consumer who asks.
-    group: Option<(&'a [u8], &'a [u8])>,
+    pub(in crate::commands) group: Option<(&'a [u8], &'a [u8])>,
     unacknowledged: bool,
     /// The argument that is the first stream, and how many there are. As many ids follow.
     first: usize,
