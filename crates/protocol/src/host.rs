@@ -10,6 +10,7 @@ use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming};
 use alloc::collections::VecDeque;
 use alloc::format;
 use core::hash::{Hash, Hasher};
+use core::ops::Range;
 use stdx::{Instant, Mutant, NodeId, Now, Planted, Position};
 use wire::{Batch, Wire};
 
@@ -18,7 +19,7 @@ const BATCH_INPUTS: usize = 256;
 /// No more inputs of a batch are stepped once they have persisted this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 /// After each so many inputs the machine is asked whether there is time for more.
-const GLANCE: usize = 8;
+const GLANCE: usize = 2;
 
 /// While so many effects wait for the disk, further messages to peers are lost, as a link might lose them.
 const HELD: usize = 1 << 16;
@@ -60,8 +61,8 @@ pub struct Host<P: Protocol> {
     core: P,
     effects: Effects<P>,
     inputs: VecDeque<Input<P>>,
-    /// How many have left that queue.
-    stepped: u64,
+    /// The messages of peers among them, if all are numbered as they come.
+    heard: Range<u64>,
     capacity: usize,
     /// Whether requests have taken all the time of the last turn.
     is_thronged: bool,
@@ -92,7 +93,7 @@ impl<P: Protocol> Host<P> {
             core,
             effects: Effects::new(durable),
             inputs: VecDeque::new(),
-            stepped: 0,
+            heard: 0..0,
             capacity,
             is_thronged: false,
             held: VecDeque::new(),
@@ -136,9 +137,9 @@ impl<P: Protocol> Host<P> {
         self.capacity.saturating_sub(self.inputs.len())
     }
 
-    /// The inputs that wait, if all are numbered in the order in which they were queued.
-    pub fn waiting(&self) -> core::ops::Range<u64> {
-        self.stepped..self.stepped + self.inputs.len() as u64
+    /// The messages of peers that wait, if all are numbered in the order in which they were queued.
+    pub fn waiting(&self) -> Range<u64> {
+        self.heard.clone()
     }
 
     /// How far all links have come: for [`Effects::link`], until this is called again.
@@ -159,6 +160,7 @@ impl<P: Protocol> Host<P> {
             return false;
         }
         self.inputs.push_back(Input::Message { from, message });
+        self.heard.end += 1;
         true
     }
 
@@ -229,9 +231,10 @@ impl<P: Protocol> Host<P> {
         let enough = self.staged.bytes_len() + BATCH_BYTES;
         let mut has_served = false;
         for count in 1..=batch {
-            self.stepped += 1;
             let input = self.inputs.pop_front().expect("counted above");
             has_served |= is_request(&input);
+            self.heard.start +=
+                u64::from(matches!(input, Input::Message { from, .. } if from != self.me));
             self.step(now, input);
             if self.staged.bytes_len() >= enough {
                 break;
@@ -365,7 +368,7 @@ where
             core: self.core.clone(),
             effects: Effects::new(self.effects.reached),
             inputs: self.inputs.clone(),
-            stepped: self.stepped,
+            heard: self.heard.clone(),
             capacity: self.capacity,
             is_thronged: self.is_thronged,
             held: self.held.clone(),

@@ -118,17 +118,17 @@ fn behind_a_disk_that_hangs_only_so_many_messages_wait() {
 #[test]
 fn messages_pass_requests_that_take_all_the_time_and_do_not_keep_them_out() {
     let (mut host, mut actions) = (host(), VecDeque::new());
-    (0..20).for_each(|n| host.request(Ask::SayEarly(n)).ok().unwrap());
-    (0..16).for_each(|n| assert!(host.receive(PEER, Number(n))));
+    (0..5).for_each(|n| host.request(Ask::SayEarly(n)).ok().unwrap());
+    (0..4).for_each(|n| assert!(host.receive(PEER, Number(n))));
     let mut turn = |host: &mut Host<Core>| {
         host.turn_while(&mut Now::default, &mut || false, &mut actions);
-        (actions.len(), host.core().heard.len())
+        (actions.len(), host.waiting())
     };
-    assert_eq!([(); 3].map(|()| turn(&mut host)), [(8, 0), (8, 8), (8, 16)]);
-    (16..20).for_each(|n| assert!(host.receive(PEER, Number(n))));
-    assert_eq!([(); 2].map(|()| turn(&mut host)), [(16, 16), (20, 20)]);
+    assert_eq!([(); 3].map(|()| turn(&mut host)), [(2, 0..4), (2, 2..4), (2, 4..4)]);
+    assert!(host.receive(PEER, Number(4)));
+    assert_eq!([(); 2].map(|()| turn(&mut host)), [(4, 4..5), (5, 5..5)]);
     assert!(host.core().heard.is_sorted());
-    let sent: Vec<_> = (0..20).map(|n| std::format!("send {n}")).collect();
+    let sent: Vec<_> = (0..5).map(|n| std::format!("send {n}")).collect();
     assert_eq!(kinds(&mut actions), sent);
 }
 
@@ -228,6 +228,6 @@ fn turns_are_no_shorter_for_what_waits_for_the_disk() {
     for _ in 0..20_000 {
         (0..10).for_each(|_| host.request(Ask::Persist(u64::MAX)).ok().unwrap());
         host.turn(&mut Now::default, &mut actions);
-        assert!(host.waiting().is_empty());
+        assert!(!host.ready());
     }
 }

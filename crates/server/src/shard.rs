@@ -176,7 +176,7 @@ impl<P: Served> Shard<P> {
         }
     }
 
-    /// Until all that is queued now was stepped.
+    /// Until all that peers have said so far was stepped.
     pub(crate) async fn catch_up(&self) {
         let end = self.host.borrow().waiting().end;
         while self.host.borrow().waiting().start < end && !self.host.borrow().stopped() {
@@ -328,14 +328,11 @@ impl<P: Served> Turns<P> {
         }
         self.hear_tables();
         let mut host = self.shard.host.borrow_mut();
-        let due = host.deadline().is_some_and(|at| at <= clock::mono());
+        let begun = clock::mono();
+        let due = host.deadline().is_some_and(|at| at <= begun);
         if due || host.ready() {
             self.shard.links.tell(&mut host);
-            let mut until = None;
-            let mut has_time = || {
-                let now = clock::mono();
-                now < *until.get_or_insert(now + TURN)
-            };
+            let mut has_time = || clock::mono() < begun + TURN;
             host.turn_while(
                 &mut || clock::within(self.clock_error),
                 &mut has_time,

@@ -152,6 +152,9 @@ impl Node {
         }
         let silent = self.silent_nodes(now);
         if let Some(lost) = self.catalog().stands_in_the_way(&name, &silent) {
+            if !self.gateway.conns[&id].fresh {
+                return self.refresh_all(now, id, commands, out); // It may have been dropped.
+            }
             let refusal = Reply::err(format!(
                 "CLUSTERDOWN no quorum: keyspace {lost} may have keys that begin with `{name}:`, and cannot be asked"
             ));
@@ -226,6 +229,17 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         self.conn(id).limit = Some(deadline);
+        self.refresh_all(now, id, commands, out);
+    }
+
+    /// Takes commands anew once the newest catalog is known here.
+    pub(super) fn refresh_all(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        commands: Vec<Args>,
+        out: &mut Effects<Node>,
+    ) {
         self.wait(now, id, What::Refresh, commands);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Barrier)];
         self.send_parts(now, id, false, parts, out);

@@ -337,9 +337,7 @@ impl Node {
 
     /// Asks for the newest catalog, then takes the command anew.
     pub(crate) fn refresh(&mut self, now: Now, id: ConnId, args: Args, out: &mut Effects<Node>) {
-        self.wait(now, id, What::Refresh, vec![args]);
-        let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Barrier)];
-        self.send_parts(now, id, false, parts, out);
+        self.refresh_all(now, id, vec![args], out);
     }
 
     /// Gives a command back once the newest catalog is known here and has the level that it needs; until then it waits.

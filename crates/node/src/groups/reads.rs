@@ -263,6 +263,13 @@ impl Group {
         self.toil > TOIL
     }
 
+    /// The leader has changed: the tick that they wait for may never be applied, and their gateways ask again.
+    pub(super) fn drop_parked_reads(&mut self) {
+        if let Some(tick) = self.tick {
+            self.reads.retain(|read| read.proof != Proof::Index(tick));
+        }
+    }
+
     /// Who asks again while its read stands in line would make the line longer.
     fn drop_repeated_reads(&mut self) {
         let (mut in_line, applied) = (BTreeSet::new(), self.machine.applied());

@@ -390,6 +390,9 @@ fn a_declaration_that_would_wait_for_a_lost_keyspace_locks_no_keys_of_default() 
     let said = cluster.says("KEYSPACE CREATE user");
     assert!(said.starts_with("-CLUSTERDOWN no quorum: keyspace q may have keys"), "{said}");
     assert_eq!(cluster.says("GET user:1"), "$8 precious");
+    cluster.does("SELECT 7");
+    assert!(cluster.says("SET a 1").contains("keyspace q may have keys"));
+    cluster.does("SELECT 0");
     cluster.does("KEYSPACE DROP q WITHOUT 6,7");
     cluster.does("KEYSPACE CREATE other");
 }
