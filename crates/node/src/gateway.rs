@@ -118,6 +118,8 @@ pub(crate) struct Gateway {
     pub(crate) tracked: tracking::Tracked,
     /// Who listens to channels.
     pub(crate) listeners: pubsub::Listeners,
+    /// How much they were told lately.
+    pub(crate) spread: pubsub::Spread,
     /// Who is told of every command.
     pub(crate) monitors: BTreeSet<ConnId>,
     /// Scripts that clients have sent here.

@@ -128,6 +128,8 @@ pub(crate) enum Timer {
     Rounds,
     /// CLIENT PAUSE ends.
     Pause,
+    /// Publishers go on.
+    Publish,
     /// Replicas are compared.
     Compare,
     /// More entries are compared with their sums.

@@ -261,6 +261,7 @@ impl Node {
                 Timer::Retry => self.retry(now, out),
                 Timer::Rounds => {} // They begin when this turn ends.
                 Timer::Pause => self.unpause(),
+                Timer::Publish => self.publish_on(),
                 Timer::Compare => {
                     self.compare(now, out);
                     self.expire_answers(now);

@@ -7,11 +7,11 @@
 use super::{Conn, Gateway, Muted};
 use crate::api::{ConnId, Event, Output};
 use crate::message::Content;
-use crate::state::Node;
-use alloc::collections::{BTreeMap, BTreeSet};
+use crate::state::{Node, Timer};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use data::Spec;
 use protocol::Effects;
-use stdx::{Bytes, Mutant, NodeId};
+use stdx::{Bytes, Duration, Mutant, NodeId, Now};
 use wire::resp::{Args, Reply, Version};
 
 /// A listener that has so many bytes to read is closed, as by Redis' usual limit.
@@ -114,6 +114,21 @@ impl Conn {
     }
 }
 
+/// To tell a listener takes as long as to copy so many bytes.
+const TELLING: usize = 128;
+/// After so many, some 10 ms, those who publish wait for another turn: a pipeline to thousands of listeners would else
+/// keep the node from its heartbeats.
+const SPREAD_BYTES: usize = 8 << 20;
+/// Long enough for the machine to look at its sockets.
+const BREATH: Duration = Duration::from_micros(100);
+
+/// What was told to listeners since publishers last waited, and who does now.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Spread {
+    bytes: usize,
+    waiting: VecDeque<ConnId>,
+}
+
 fn is_container(spec: &Spec) -> bool {
     ["client", "config", "command", "cluster", "pubsub", "keyspace", "atoll"].contains(&spec.name)
 }
@@ -141,6 +156,7 @@ impl Gateway {
         let mut count = 0;
         let mut tell = |to: &BTreeSet<ConnId>, items: &[Reply]| {
             count += to.len();
+            self.spread.bytes += to.len() * (TELLING + message.len());
             for id in to {
                 self.notify(*id, |conn| conn.push(items));
             }
@@ -171,6 +187,27 @@ impl Gateway {
 }
 
 impl Node {
+    /// Whether the next command of a connection publishes, and has to wait for that.
+    pub(super) fn waits_to_publish(&mut self, now: Now, id: ConnId) -> bool {
+        let Gateway { spread, conns, .. } = &mut self.gateway;
+        let publishes = |args: &Args| args.is(0, "publish") || args.is(0, "spublish");
+        let waits = spread.bytes > SPREAD_BYTES && conns[&id].queue.front().is_some_and(publishes);
+        if waits {
+            spread.waiting.push_back(id);
+            self.timers.no_later(Timer::Publish, now.mono + BREATH);
+        }
+        waits
+    }
+
+    /// They go on. The first has most likely had all of the last turn, so it comes last.
+    pub(crate) fn publish_on(&mut self) {
+        let Spread { mut waiting, .. } = core::mem::take(&mut self.gateway.spread);
+        let first = waiting.pop_front();
+        let mut seen = BTreeSet::from_iter(first);
+        waiting.retain(|id| seen.insert(*id));
+        self.gateway.ready.extend(waiting.into_iter().chain(first));
+    }
+
     /// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and their opposites: an answer for each channel.
     pub(crate) fn subscribe(&mut self, id: ConnId, spec: &Spec, args: &Args) {
         let kind = Kind::of(spec);

@@ -126,6 +126,9 @@ impl Node {
                 conn.closing |= conn.ended;
                 break;
             }
+            if self.waits_to_publish(now, id) {
+                break;
+            }
             let conn = self.gateway.conns.get_mut(&id).expect("looked at it");
             let Some(args) = conn.queue.pop_front() else { break };
             let queued = conn.queue.len();

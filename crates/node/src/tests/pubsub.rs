@@ -105,3 +105,28 @@ fn a_message_is_not_copied_for_the_patterns_of_a_listener_that_is_too_slow() {
     assert_eq!(closed.collect::<Vec<_>>(), [32]);
     assert_eq!(trio.run(0, 2, &["PUBSUB NUMPAT"]), ":0");
 }
+
+#[test]
+fn pipelines_to_many_listeners_take_turns_and_keep_their_order() {
+    let mut trio = trio();
+    for conn in (100..300).map(ConnId) {
+        trio.ask(0, Request::Open { conn, address: "here".into() });
+        trio.commands(0, conn.0, &["SUBSCRIBE c"]);
+        trio.turn();
+    }
+    trio.replies.clear();
+    let filler = "x".repeat(20_000);
+    for conn in [1, 2] {
+        let lines = (0..6).map(|n| format!("PUBLISH c {filler}-{conn}{n}")).collect::<Vec<_>>();
+        trio.commands(0, conn, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+    }
+    let heard = |trio: &Trio| {
+        let said = trio.replies.iter().filter(|(_, conn, _)| conn.0 == 299);
+        let ends = said.flat_map(|(.., text)| text.split('-').skip(1).map(|end| &end[..2]));
+        ends.collect::<Vec<_>>().join(" ")
+    };
+    trio.turn();
+    assert_eq!(heard(&trio), "10 11 12");
+    trio.turns(3);
+    assert_eq!(heard(&trio), "10 11 12 20 21 22 13 14 15 23 24 25");
+}
