@@ -179,7 +179,7 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if !core::mem::take(&mut self.conn(id).fresh) && self.may_miss_a_keyspace(id) {
+        if !self.conn(id).fresh && self.may_miss_a_keyspace(id) {
             self.refresh(now, id, args, out);
             return Ok(());
         }

@@ -127,6 +127,8 @@ const BREATH: Duration = Duration::from_micros(100);
 pub(crate) struct Spread {
     bytes: usize,
     waiting: VecDeque<ConnId>,
+    /// Who was last let through.
+    last: Option<ConnId>,
 }
 
 fn is_container(spec: &Spec) -> bool {
@@ -191,21 +193,24 @@ impl Node {
     pub(super) fn waits_to_publish(&mut self, now: Now, id: ConnId) -> bool {
         let Gateway { spread, conns, .. } = &mut self.gateway;
         let publishes = |args: &Args| args.is(0, "publish") || args.is(0, "spublish");
-        let waits = spread.bytes > SPREAD_BYTES && conns[&id].queue.front().is_some_and(publishes);
-        if waits {
-            spread.waiting.push_back(id);
-            self.timers.no_later(Timer::Publish, now.mono + BREATH);
+        if !conns[&id].queue.front().is_some_and(publishes) {
+            return false;
         }
-        waits
+        if spread.bytes <= SPREAD_BYTES {
+            spread.last = Some(id);
+            return false;
+        }
+        spread.waiting.push_back(id);
+        self.timers.no_later(Timer::Publish, now.mono + BREATH);
+        true
     }
 
-    /// They go on. The first has most likely had all of the last turn, so it comes last.
+    /// They go on in their order; but who has used up the last turn comes last.
     pub(crate) fn publish_on(&mut self) {
-        let Spread { mut waiting, .. } = core::mem::take(&mut self.gateway.spread);
-        let first = waiting.pop_front();
-        let mut seen = BTreeSet::from_iter(first);
+        let Spread { mut waiting, last, .. } = core::mem::take(&mut self.gateway.spread);
+        let mut seen = BTreeSet::from_iter(last);
         waiting.retain(|id| seen.insert(*id));
-        self.gateway.ready.extend(waiting.into_iter().chain(first));
+        self.gateway.ready.extend(waiting.into_iter().chain(last));
     }
 
     /// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and their opposites: an answer for each channel.

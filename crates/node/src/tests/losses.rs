@@ -392,7 +392,10 @@ fn a_declaration_that_would_wait_for_a_lost_keyspace_locks_no_keys_of_default() 
     assert_eq!(cluster.says("GET user:1"), "$8 precious");
     cluster.does("SELECT 7");
     assert!(cluster.says("SET a 1").contains("keyspace q may have keys"));
-    cluster.does("SELECT 0");
+    cluster.does("MULTI");
+    cluster.says("SET a 1");
+    assert!(cluster.says("EXEC").contains("keyspace q may have keys"));
+    assert_eq!(cluster.says("SELECT 0"), "+OK");
     cluster.does("KEYSPACE DROP q WITHOUT 6,7");
     cluster.does("KEYSPACE CREATE other");
 }

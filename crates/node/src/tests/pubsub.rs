@@ -129,4 +129,15 @@ fn pipelines_to_many_listeners_take_turns_and_keep_their_order() {
     assert_eq!(heard(&trio), "10 11 12");
     trio.turns(3);
     assert_eq!(heard(&trio), "10 11 12 20 21 22 13 14 15 23 24 25");
+
+    // One whose every message uses up a turn keeps nobody out.
+    trio.replies.clear();
+    for turn in 0..3 {
+        trio.commands(0, 1, &[&format!("PUBLISH c {}-1{turn}", filler.repeat(3))]);
+        if turn == 0 {
+            trio.commands(0, 2, &["PUBLISH c -20"]);
+        }
+        trio.turn();
+    }
+    assert!(heard(&trio).starts_with("10 20 11"), "{}", heard(&trio));
 }
