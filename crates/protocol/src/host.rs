@@ -206,7 +206,7 @@ impl<P: Protocol> Host<P> {
         self.turn_while(clock, &mut || true, actions);
     }
 
-    /// The same, and the batch ends early once the machine no longer `has_time`. If that was among requests, messages go
+    /// The same, and the batch ends once the machine no longer `has_time`. If that was among requests, messages go
     /// first in the next: peers must be heard within an election timeout, however many clients ask for something slow.
     /// To the core it is as if those requests had come later.
     pub fn turn_while(

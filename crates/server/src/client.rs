@@ -1,7 +1,8 @@
 //! Clients: accepting them, and reading what they ask. Writing is the shard's, once per turn.
 
 use crate::conn::Conn;
-use crate::shard::{Served, Shard};
+use crate::served::Served;
+use crate::shard::Shard;
 use crate::socket::{Reading, Stream};
 use node::Request;
 use std::future::poll_fn;

@@ -3,7 +3,8 @@
 
 use crate::client::{HANDSHAKE_TIMEOUT, tune};
 use crate::lines::Caller;
-use crate::shard::{Served, Shard};
+use crate::served::Served;
+use crate::shard::Shard;
 use crate::socket::Stream;
 use data::etcd::message::{
     CompactionRequest, CompactionResponse, RangeRequest, Request, Response, ResponseOp,

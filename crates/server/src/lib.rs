@@ -12,7 +12,7 @@
 //! | `handle` | [`Listeners`], [`start`], [`NodeHandle`]: the threads of a node, from outside |
 //! | `founding` | [`Founds`]: whether an empty folder becomes a new cluster |
 //! | `descriptors` | connections leave some to the log |
-//! | `shard` | the loop around [`protocol::Host`]: inputs in, actions out, in order |
+//! | `shard` | the loop around [`protocol::Host`]: inputs in, actions out, in order; `served`: what it asks of a core |
 //! | `courtesy` | others have the processor first while nobody waits for the node |
 //! | `busy_poll` | a thread whose waits are short stays awake through them |
 //! | `events` | what a node tells its operator; [`stderr`]: the thread that writes it |
@@ -64,6 +64,7 @@ mod options;
 mod outbound;
 mod peer;
 mod scrub;
+mod served;
 mod shard;
 mod sideline;
 mod socket;

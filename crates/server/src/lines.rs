@@ -1,7 +1,8 @@
 //! Lines: connections to the node without a socket, for clients that do not speak RESP. Each carries one command at a
 //! time, so each write is an entry of its own; to the node it is a client like any other.
 
-use crate::shard::{Served, Shard};
+use crate::served::Served;
+use crate::shard::Shard;
 use node::{ConnId, Request};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

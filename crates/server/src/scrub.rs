@@ -2,7 +2,8 @@
 
 use crate::journal::Keeper;
 use crate::metrics::ScrubMetrics;
-use crate::shard::{Served, Shard};
+use crate::served::Served;
+use crate::shard::Shard;
 use node::Request;
 use std::rc::Rc;
 use stdx::Duration;

@@ -1,7 +1,8 @@
 //! How much room the disk has, and when the node hears of it.
 
 use crate::journal::Keeper;
-use crate::shard::{Served, Shard};
+use crate::served::Served;
+use crate::shard::Shard;
 use node::Request;
 use std::path::Path;
 use std::rc::Rc;

@@ -1,7 +1,8 @@
 //! Warnings of states that no single event brings about. They are looked at now and then, so one that comes and goes
 //! with every write does not flood the log.
 
-use crate::shard::{Served, Shard};
+use crate::served::Served;
+use crate::shard::Shard;
 use node::Vitals;
 use std::collections::BTreeSet;
 use std::rc::Rc;

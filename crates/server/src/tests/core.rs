@@ -1,6 +1,6 @@
 //! A core of a few verbs.
 
-use crate::shard::Served;
+use crate::served::Served;
 use node::{ConnId, Output, Request, Status};
 use protocol::{Digest, Effects, Input, Protocol, Record, Renaming};
 use std::collections::BTreeMap;
