@@ -119,7 +119,7 @@ pub(crate) struct Gateway {
     /// Who listens to channels.
     pub(crate) listeners: pubsub::Listeners,
     /// How much they were told lately.
-    pub(crate) spread: pubsub::Spread,
+    pub(crate) fan_out: pubsub::FanOut,
     /// Who is told of every command.
     pub(crate) monitors: BTreeSet<ConnId>,
     /// Scripts that clients have sent here.

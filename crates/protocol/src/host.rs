@@ -4,7 +4,7 @@
 //!
 //! It is sans-IO itself. The machine (server or simulator) offers inputs, calls [`Host::turn`], carries out the
 //! [`Action`]s in order, and reports [`Host::synced`] or [`Host::sync_failed`]. A crash may fall between any
-//! two actions.
+//! two actions. A machine with a real clock bounds the batch by time as well ([`Host::turn_while`]).
 
 use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming};
 use alloc::collections::VecDeque;

@@ -118,13 +118,13 @@ impl Conn {
 const TELLING: usize = 128;
 /// After so many, some 10 ms, those who publish wait for another turn: a pipeline to thousands of listeners would else
 /// keep the node from its heartbeats.
-const SPREAD_BYTES: usize = 8 << 20;
+const FAN_OUT_BYTES: usize = 8 << 20;
 /// Long enough for the machine to look at its sockets.
 const BREATH: Duration = Duration::from_micros(100);
 
 /// What was told to listeners since publishers last waited, and who does now.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Spread {
+pub(crate) struct FanOut {
     bytes: usize,
     waiting: VecDeque<ConnId>,
     /// Who was last let through.
@@ -158,7 +158,7 @@ impl Gateway {
         let mut count = 0;
         let mut tell = |to: &BTreeSet<ConnId>, items: &[Reply]| {
             count += to.len();
-            self.spread.bytes += to.len() * (TELLING + message.len());
+            self.fan_out.bytes += to.len() * (TELLING + message.len());
             for id in to {
                 self.notify(*id, |conn| conn.push(items));
             }
@@ -191,23 +191,23 @@ impl Gateway {
 impl Node {
     /// Whether the next command of a connection publishes, and has to wait for that.
     pub(super) fn waits_to_publish(&mut self, now: Now, id: ConnId) -> bool {
-        let Gateway { spread, conns, .. } = &mut self.gateway;
+        let Gateway { fan_out, conns, .. } = &mut self.gateway;
         let publishes = |args: &Args| args.is(0, "publish") || args.is(0, "spublish");
         if !conns[&id].queue.front().is_some_and(publishes) {
             return false;
         }
-        if spread.bytes <= SPREAD_BYTES {
-            spread.last = Some(id);
+        if fan_out.bytes <= FAN_OUT_BYTES {
+            fan_out.last = Some(id);
             return false;
         }
-        spread.waiting.push_back(id);
+        fan_out.waiting.push_back(id);
         self.timers.no_later(Timer::Publish, now.mono + BREATH);
         true
     }
 
     /// They go on in their order; but who has used up the last turn comes last.
     pub(crate) fn publish_on(&mut self) {
-        let Spread { mut waiting, last, .. } = core::mem::take(&mut self.gateway.spread);
+        let FanOut { mut waiting, last, .. } = core::mem::take(&mut self.gateway.fan_out);
         let mut seen = BTreeSet::from_iter(last);
         waiting.retain(|id| seen.insert(*id));
         self.gateway.ready.extend(waiting.into_iter().chain(last));

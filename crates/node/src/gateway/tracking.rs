@@ -5,7 +5,7 @@
 //! replica here applies it. How far that is behind the write's acknowledgement is what replication takes, a heartbeat
 //! usually. Where this node cannot know, it says so at once: a key that it holds no replica of is declared stale right
 //! behind the reply; all keys are, in one word, when a leader of theirs is lost, when a group's state is replaced, or
-//! when keyspaces change.
+//! when keyspaces change; and when its leaders do not hear this node (`echo`).
 //!
 //! A key is noted before it is asked for, so that no write falls between the answer and the note. One that is written
 //! while the answer is on its way is declared stale once more behind it ([`Node::confirm`]): else a client would keep

@@ -1,6 +1,7 @@
 //! Reads of a replica: confirmed by its core, answered once its state is there. All that a turn brings share one
 //! question to the core (Ongaro's thesis, section 6.4): the first would else begin a round that the others must sit
 //! out. Reads and questions are numbered from one count, so a question is about lower numbers only.
+//! Long ones take turns with the node's other work (`docs/decisions/2027-01-04-crowds.md`).
 
 use crate::group::{Asker, Group, PendingRead, Proof};
 use crate::machine::NotYet;
