@@ -31,6 +31,7 @@ impl Protocol for Node {
         let now = self.steady(now);
         if self.steps == 0 {
             self.vouching.begin(now, &self.config);
+            self.expect_news(now);
             self.face_damage(now, out);
         }
         self.steps += 1;

@@ -53,6 +53,7 @@ mod pipelines;
 mod placement;
 mod pubsub;
 mod quorum_bounds;
+mod quorum_drops;
 mod quorums;
 mod rebuilds;
 mod registers;

@@ -28,10 +28,8 @@ impl Node {
             return self.refresh_or(now, id, args, early, out);
         }
         let name = text(args.get(2));
-        let change = match is_forced {
-            true => Change::DropWithout { name: name.clone(), lost: self.lost_nodes(now, &args)? },
-            false => Change::Drop { name: name.clone() },
-        };
+        let lost = if is_forced { self.lost_nodes(now, &args)? } else { Vec::new() };
+        let change = self.drop_of(now, &name, lost)?;
         self.wait(now, id, What::Drop { name }, vec![args]);
         let parts = vec![(CATALOG_GROUP, Vec::new(), Operation::Catalog(Box::new(change)))];
         self.send_parts(now, id, true, parts, out);

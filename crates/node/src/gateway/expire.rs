@@ -230,6 +230,11 @@ impl Node {
         } else {
             self.catalog().partition(group).map_or("?", |partition| &partition.name)
         };
+        if self.quorums.holds(group) && self.awaits_news(now) {
+            return format!(
+                "this node has just started, and asks whether keyspace {name} still exists"
+            );
+        }
         if self.quorums.holds(group) {
             return format!("no quorum: too few replicas of keyspace {name} have answered");
         }

@@ -42,7 +42,8 @@ impl Node {
     /// The gateway asks a keyspace over quorums, perhaps not for the first time.
     pub(crate) fn ask_quorum(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         let Some(op) = self.gateway.ops.get(&number) else { return };
-        if self.quorums.running.contains_key(&number) || op.write && self.outruns_disk(out) {
+        let waits = self.awaits_news(now) || op.write && self.outruns_disk(out);
+        if waits || self.quorums.running.contains_key(&number) {
             return; // The gateway asks again.
         }
         let Some(until) = self.waits_until(now, op) else {

@@ -18,7 +18,7 @@
 //! | `gate` | writers give way to it, and to the disk |
 //! | `strays` | what requests have to mind afterwards |
 //! | `survey` | how large and how busy a partition is |
-//! | `leave` | replicas of keyspaces that were dropped |
+//! | `leave` | replicas of keyspaces that were dropped, or may have been |
 //! | `memory` | what they keep counts towards the ceiling |
 //! | `offer` | what becomes of a command, whatever its arguments |
 //! | `with`, `numbers` | R and W for one request; for all requests of a connection |
@@ -85,7 +85,7 @@ use leaderless::Leaderless;
 use protocol::{Effects, Protocol};
 use run::Running;
 use served::{Core, Said, Scratches, Step, Word};
-use stdx::{Duration, NodeId, Now, Numbered, Position};
+use stdx::{Duration, Instant, NodeId, Now, Numbered, Position};
 use unlisted::Unlisted;
 use wire::resp::Args;
 
@@ -121,6 +121,8 @@ pub(crate) struct Member {
 pub(crate) struct Quorums {
     pub(crate) members: BTreeMap<GroupId, Box<Member>>,
     pub(crate) unlisted: Unlisted,
+    /// Until when at most requests wait for the catalog after a start (`leave`).
+    wary_until: Instant,
     /// What this node drives, by keyspace.
     handing: BTreeMap<String, handover::Handing>,
     /// What the catalog said last of where keys have gone, and since which index.
