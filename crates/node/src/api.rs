@@ -8,7 +8,7 @@ use crate::contract::Contract;
 use crate::invitation::Invitation;
 use crate::resize::Sizes;
 use alloc::collections::BTreeMap;
-use stdx::{Duration, NodeId, Planted, Position, WallClock};
+use stdx::{Bytes, Duration, NodeId, Planted, Position, WallClock};
 use storage::{Answer, Ask};
 use wire::resp::Args;
 use wire::wire_struct;
@@ -88,6 +88,13 @@ pub enum Output {
         /// Whether [`Request::Written`] is wanted once they are written: a client that does not read is not
         /// served further.
         report: bool,
+    },
+    /// Bytes that answer no command, and that many clients get: a long message, which is not copied for each.
+    Shared {
+        /// The connection; they stand in order with its replies.
+        conn: ConnId,
+        /// RESP2 or RESP3.
+        bytes: Bytes,
     },
     /// Close the connection.
     Close {
@@ -280,6 +287,8 @@ pub enum Event {
         /// What it had not read.
         bytes: usize,
     },
+    /// Other nodes publish faster than the listeners here can be told; said once until they have caught up.
+    MessagesLost,
     /// Replicas that are not served because the log, or what it gave back, is damaged: keyspace and where.
     Damaged {
         /// The keyspace, or `catalog`.

@@ -23,6 +23,7 @@
 //! | `block` | commands that wait for an element |
 //! | `monitor` | MONITOR |
 //! | `pubsub` | PUBLISH, SUBSCRIBE, PUBSUB |
+//! | `fan_out` | many listeners are told some at a time |
 //! | `multi` | MULTI, EXEC, WATCH |
 //! | `scripts` | SCRIPT, and scripts by their digests |
 //! | `functions` | FUNCTION, FCALL |
@@ -46,6 +47,7 @@ mod deal;
 mod declare;
 mod expire;
 mod explain;
+mod fan_out;
 mod finish;
 mod functions;
 mod info;
@@ -119,7 +121,7 @@ pub(crate) struct Gateway {
     /// Who listens to channels.
     pub(crate) listeners: pubsub::Listeners,
     /// How much they were told lately.
-    pub(crate) fan_out: pubsub::FanOut,
+    pub(crate) fan_out: fan_out::FanOut,
     /// Who is told of every command.
     pub(crate) monitors: BTreeSet<ConnId>,
     /// Scripts that clients have sent here.
@@ -219,6 +221,8 @@ pub(crate) struct Conn {
     pub(crate) reported: Option<usize>,
     /// Replies not yet handed over, and how many commands they answer.
     pub(crate) out: Vec<u8>,
+    /// What goes before them and counts as given: each time bytes of its own, then some that are shared.
+    pub(crate) spliced: Vec<(Vec<u8>, Bytes)>,
     pub(crate) answered: usize,
 }
 

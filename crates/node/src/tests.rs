@@ -106,6 +106,12 @@ struct Trio {
 /// An engine, and its answers with when they are heard.
 type Beside = (Engine<SimDisk>, VecDeque<(u64, Answer)>);
 
+/// Shared bytes, as any others.
+fn unshared(action: Action<Node>) -> Action<Node> {
+    let Action::Output(Output::Shared { conn, bytes }) = action else { return action };
+    Action::Output(Output::Reply { conn, bytes: bytes.to_vec(), answered: 0, report: false })
+}
+
 fn engine() -> Beside {
     let config =
         EngineConfig { page_bytes: 64 << 10, outline: data::outline, planted: Planted::NONE };
@@ -228,7 +234,7 @@ impl Trio {
             let (host, log) = &mut self.nodes[n];
             host.turn(&mut || now, &mut actions);
             while let Some(action) = actions.pop_front() {
-                match action {
+                match unshared(action) {
                     Action::Send { to, message } => {
                         self.mail.push_back((NodeId(n as u64 + 1), to, message));
                     }

@@ -161,7 +161,7 @@ impl Reader {
                     Ok(arrived) => last_words = self.take(&shard, arrived).await,
                     Err(_) => conn.cut(),
                 },
-                _ = conn.socket.writable(), if conn.unwritten() > 0 => conn.flush(),
+                _ = conn.socket.writable(), if conn.is_stuck() => shard.write_on(&conn),
                 () = conn.changed.notified() => {}
                 () = async { tokio::time::sleep(GLANCE).await }, if self.open && !read && !has_ended => {}
             }

@@ -1,10 +1,12 @@
 //! What a client connection holds: replies to be written, and how much it asked that is not answered yet.
 
+use crate::replies::Replies;
 use crate::socket::Writing;
 use node::ConnId;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
+use stdx::Bytes;
 use tokio::sync::Notify;
 
 /// A client with so many commands under way is not read.
@@ -69,12 +71,7 @@ impl Outbox {
         if self.len() == 0 {
             return Ok(true);
         }
-        match socket.try_write(&self.bytes[self.written..]) {
-            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-            Ok(taken) => self.written += taken,
-            Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
-            Err(e) => return Err(e),
-        }
+        self.written += socket.offer(&self.bytes[self.written..])?;
         assert!(self.written <= self.bytes.len(), "a socket took more than was offered");
         if self.written == self.bytes.len() {
             self.written = 0;
@@ -100,7 +97,7 @@ pub(crate) struct Conn {
     pub(crate) socket: Writing,
     /// Wakes the connection's task: room to read again, bytes to write, or the end.
     pub(crate) changed: Notify,
-    outbox: RefCell<Outbox>,
+    outbox: RefCell<Replies>,
     max_outbox: usize,
     /// Whether the node wants to hear when everything is written.
     report: Cell<bool>,
@@ -160,17 +157,36 @@ impl Conn {
             self.unanswered_bytes.set(self.unanswered_bytes.get() - *size);
             asked.pop_front();
         }
+        self.append(|outbox| outbox.push(bytes))
+    }
+
+    /// Takes bytes that others get too. True as in [`Conn::reply`].
+    pub(crate) fn share(&self, bytes: Bytes) -> bool {
+        self.append(|outbox| outbox.share(bytes))
+    }
+
+    fn append(&self, more: impl FnOnce(&mut Replies)) -> bool {
         if !self.closing.get() && !self.broken.get() {
-            self.outbox.borrow_mut().push(bytes);
+            more(&mut self.outbox.borrow_mut());
             self.limit();
         }
+        self.line_up()
+    }
+
+    /// It is to be flushed. True as in [`Conn::reply`].
+    pub(crate) fn line_up(&self) -> bool {
         !self.dirty.replace(true)
+    }
+
+    /// Whether bytes wait for room in the socket, and not for their turn.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.unwritten() > 0 && !self.dirty.get()
     }
 
     /// The connection ends once everything before this was written. True as in [`Conn::reply`].
     pub(crate) fn close(&self) -> bool {
         self.closing.set(true);
-        !self.dirty.replace(true)
+        self.line_up()
     }
 
     pub(crate) fn is_closing(&self) -> bool {
@@ -214,19 +230,22 @@ impl Conn {
         }
     }
 
-    /// One write for all replies of a turn; wakes the task if that changes what it waits for.
-    pub(crate) fn flush(&self) {
+    /// One write for all replies of a turn; wakes the task if that changes what it waits for. By how many bytes fewer
+    /// wait.
+    pub(crate) fn flush(&self) -> usize {
         self.dirty.set(false);
         let mut outbox = self.outbox.borrow_mut();
+        let before = outbox.len();
         if outbox.flush(&self.socket).is_err() {
             self.broken.set(true);
             outbox.clear();
         }
-        let waits = outbox.len() > 0;
+        let left = outbox.len();
         drop(outbox);
-        if waits || !self.reading.get() || self.over() || self.report.get() {
+        if left > 0 || !self.reading.get() || self.over() || self.report.get() {
             self.changed.notify_one();
         }
+        before - left
     }
 
     /// The node wants to hear when everything up to here is written.

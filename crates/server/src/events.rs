@@ -68,6 +68,11 @@ pub(crate) fn report(event: Event) {
         Event::SlowListener { client, bytes } => {
             warn!(client, bytes, "closed: it does not read what is published fast enough");
         }
+        Event::MessagesLost => {
+            warn!(
+                "messages are lost: other nodes publish faster than the listeners here can be told"
+            );
+        }
         Event::Damaged { keyspace, place } => {
             error!(keyspace, place, "damaged: replica not served");
         }

@@ -19,7 +19,7 @@
 //! | `vigil` | warnings of silent peers and full memory |
 //! | `journal` | the log thread; `scrub`: when it reads the log back; `space`: when it looks how much room there is |
 //! | `tables` | the thread of the tables on disk, and its helpers; `disk/chill`: when those are needed |
-//! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits |
+//! | `client` | accepting clients, reading commands; `conn`: a connection's queues and limits; `replies`: its bytes |
 //! | `etcd` | gRPC for etcd clients; `lines`: their connections to the node |
 //! | `tls` | [`TlsOptions`]: who speaks TLS, and the certificates; `socket`: a connection, plain or under TLS |
 //! | `sideline` | the threads of handshakes |
@@ -63,6 +63,7 @@ mod metrics;
 mod options;
 mod outbound;
 mod peer;
+mod replies;
 mod scrub;
 mod served;
 mod shard;

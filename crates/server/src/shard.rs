@@ -31,6 +31,8 @@ const FAREWELL: Duration = Duration::from_millis(250);
 const HANDOVER: Duration = Duration::from_millis(600);
 /// A turn takes no more inputs after about so long: less than a heartbeat, many times a full batch of usual commands.
 const TURN: Duration = Duration::from_millis(20);
+/// Nor does a round write to more clients after so many bytes: the kernel copies them on this thread.
+const WRITE_BYTES: usize = 8 << 20;
 
 /// Nodes that stop together: each holds a receiver until it has drained.
 pub(crate) type Company = (watch::Sender<()>, watch::Receiver<()>);
@@ -44,6 +46,8 @@ pub(crate) struct Shard<P: Protocol> {
     /// Every round of the loop: there may be room for input again.
     pub(crate) turned: Notify,
     pub(crate) clients: RefCell<Numbered<ConnId, Rc<Conn>>>,
+    /// Those that are to be flushed once a turn's actions are done: one system call per socket and turn.
+    written: RefCell<VecDeque<Rc<Conn>>>,
     pub(crate) links: Links,
     pub(crate) lines: Lines,
     next_conn: Cell<u64>,
@@ -75,6 +79,7 @@ impl<P: Served> Shard<P> {
             wake: Notify::new(),
             turned: Notify::new(),
             clients: RefCell::default(),
+            written: RefCell::default(),
             links: parts.links,
             lines: Lines::default(),
             next_conn: Cell::new(1),
@@ -102,6 +107,24 @@ impl<P: Served> Shard<P> {
 
     pub(crate) fn new_conn(&self) -> ConnId {
         ConnId(self.next_conn.replace(self.next_conn.get() + 1))
+    }
+
+    /// A client's socket has room again.
+    pub(crate) fn write_on(&self, conn: &Rc<Conn>) {
+        if conn.line_up() {
+            self.written.borrow_mut().push_back(Rc::clone(conn));
+            self.wake.notify_one();
+        }
+    }
+
+    /// Writes to clients in their order, a round's worth.
+    fn flush(&self) {
+        let (mut written, mut bytes) = (self.written.borrow_mut(), 0);
+        while bytes < WRITE_BYTES
+            && let Some(conn) = written.pop_front()
+        {
+            bytes += conn.flush();
+        }
     }
 
     /// Queues a request, waiting for room: whoever asks stops reading its socket meanwhile.
@@ -160,8 +183,7 @@ pub(crate) struct Turns<P: Protocol> {
     /// What the engine has answered and the host had no room for.
     unheard: Option<Answer>,
     actions: VecDeque<Action<P>>,
-    /// To be flushed once this turn's actions are done: one system call per socket and turn.
-    written: Vec<Rc<Conn>>,
+    /// To be flushed once this turn's actions are done.
     spoken: Vec<Rc<Outbound>>,
     /// The newest release, until the next write takes it along.
     release: Option<Position>,
@@ -188,7 +210,6 @@ impl<P: Served> Turns<P> {
             tables,
             unheard: None,
             actions: VecDeque::new(),
-            written: Vec::new(),
             spoken: Vec::new(),
             release: None,
             progress,
@@ -309,6 +330,9 @@ impl<P: Served> Turns<P> {
             }
             return tokio::task::yield_now().await;
         }
+        if !self.shard.written.borrow().is_empty() {
+            return tokio::task::yield_now().await;
+        }
         self.alarm.set(self.shard.host.borrow().deadline());
         self.poll.begin(clock::mono());
         tokio::select! {
@@ -376,9 +400,7 @@ impl<P: Served> Turns<P> {
         for peer in self.spoken.drain(..) {
             peer.flush();
         }
-        for conn in self.written.drain(..) {
-            conn.flush();
-        }
+        self.shard.flush();
     }
 
     fn send(&mut self, to: NodeId, message: &P::Message) {
@@ -391,6 +413,7 @@ impl<P: Served> Turns<P> {
 
     fn output(&mut self, output: Output) {
         let of = |id| self.shard.clients.borrow().get(&id).cloned();
+        let line_up = |conn| self.shard.written.borrow_mut().push_back(conn);
         match output {
             Output::Reply { conn, bytes, answered, report } => {
                 let Some(conn) = of(conn) else {
@@ -400,8 +423,11 @@ impl<P: Served> Turns<P> {
                     conn.want_report();
                 }
                 if conn.reply(bytes, answered) {
-                    self.written.push(conn);
+                    line_up(conn);
                 }
+            }
+            Output::Shared { conn, bytes } => {
+                of(conn).filter(|conn| conn.share(bytes)).into_iter().for_each(line_up);
             }
             Output::Stranger { conn, is } => {
                 of(conn).iter().for_each(|conn| conn.is_stranger.set(is));
@@ -413,7 +439,7 @@ impl<P: Served> Turns<P> {
                     return;
                 }
                 if conn.close() {
-                    self.written.push(conn);
+                    line_up(conn);
                 }
             }
             Output::Table(ask) => self.tables.ask(ask),

@@ -133,6 +133,15 @@ impl Writing {
         }
     }
 
+    /// The same of at least one byte, where to take none is no error.
+    pub(crate) fn offer(&self, bytes: &[u8]) -> io::Result<usize> {
+        match self.try_write(bytes) {
+            Ok(0) => Err(io::ErrorKind::WriteZero.into()),
+            Err(e) if e.kind() == io::ErrorKind::WouldBlock => Ok(0),
+            taken => taken,
+        }
+    }
+
     /// Says that nothing more comes, behind all that was written.
     pub(crate) fn shut(&self) {
         let socket = match self {

@@ -213,5 +213,6 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::SlowListener { client, bytes } => {
             format!("closes {client}, which has {bytes} published bytes to read")
         }
+        Event::MessagesLost => "loses messages that other nodes have published".into(),
     }
 }

@@ -24,6 +24,10 @@ impl Run<'_> {
                 self.tell_bystander(conn, &bytes, answered).map_err(Verdict::Unsafe)?;
                 self.reply(node, conn, &bytes)
             }
+            Output::Shared { conn, bytes } => {
+                let bytes = bytes.to_vec();
+                self.output(node, Output::Reply { conn, bytes, answered: 0, report: false })
+            }
             Output::Close { conn, .. } => {
                 let mut links = self.clients.iter().flat_map(|it| &it.link).chain(&self.deserted);
                 if links.any(|it| it.conn == conn && !it.has_ended)
@@ -112,6 +116,7 @@ impl Run<'_> {
             | Told::Disk { .. }
             | Told::Space { .. }
             | Told::SlowListener { .. }
+            | Told::MessagesLost
             | Told::Outrun { .. }
             | Told::CopyEnded { .. }
             | Told::Unspooled { .. }

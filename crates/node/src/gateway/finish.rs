@@ -8,7 +8,7 @@ use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
 use data::Run;
 use protocol::Effects;
-use stdx::Now;
+use stdx::{Bytes, Now};
 use wire::resp::{Args, Reply};
 
 /// The machine is asked to report once a client has been given this many bytes...
@@ -69,7 +69,11 @@ impl Conn {
     pub(crate) fn flush(&mut self, conn: ConnId, out: &mut Effects<Node>) {
         let due = self.reported.is_none() && self.given + self.out.len() > REPORT_BYTES;
         // A client that is behind is heard of again only by a report, even if there is nothing new for it.
-        if self.answered > 0 || !self.out.is_empty() || (due && self.behind()) {
+        let reports = due && (self.behind() || !self.spliced.is_empty());
+        if !self.spliced.is_empty() {
+            self.flush_spliced(conn, out);
+        }
+        if self.answered > 0 || !self.out.is_empty() || reports {
             let bytes = core::mem::take(&mut self.out);
             let answered = core::mem::take(&mut self.answered);
             self.given += bytes.len();
@@ -77,6 +81,22 @@ impl Conn {
                 self.reported = Some(self.given);
             }
             out.output_early(Output::Reply { conn, bytes, answered, report: due });
+        }
+    }
+
+    /// Says what others are told too, behind all that was said.
+    pub(super) fn splice(&mut self, shared: Bytes) {
+        self.given += self.out.len() + shared.len();
+        self.spliced.push((core::mem::take(&mut self.out), shared));
+    }
+
+    #[cold]
+    fn flush_spliced(&mut self, conn: ConnId, out: &mut Effects<Node>) {
+        for (bytes, shared) in core::mem::take(&mut self.spliced) {
+            if !bytes.is_empty() {
+                out.output_early(Output::Reply { conn, bytes, answered: 0, report: false });
+            }
+            out.output_early(Output::Shared { conn, bytes: shared });
         }
     }
 }

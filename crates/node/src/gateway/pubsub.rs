@@ -7,11 +7,11 @@
 use super::{Conn, Gateway, Muted};
 use crate::api::{ConnId, Event, Output};
 use crate::message::Content;
-use crate::state::{Node, Timer};
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use crate::state::Node;
+use alloc::collections::{BTreeMap, BTreeSet};
 use data::Spec;
 use protocol::Effects;
-use stdx::{Bytes, Duration, Mutant, NodeId, Now};
+use stdx::{Bytes, Mutant, NodeId, Now};
 use wire::resp::{Args, Reply, Version};
 
 /// A listener that has so many bytes to read is closed, as by Redis' usual limit.
@@ -36,6 +36,10 @@ impl Kind {
             "ssubscribe" | "sunsubscribe" | "spublish" => Kind::Shard,
             _ => Kind::Channel,
         }
+    }
+
+    fn of_channel(sharded: bool) -> Kind {
+        if sharded { Kind::Shard } else { Kind::Channel }
     }
 }
 
@@ -114,23 +118,6 @@ impl Conn {
     }
 }
 
-/// To tell a listener takes as long as to copy so many bytes.
-const TELLING: usize = 128;
-/// After so many, some 10 ms, those who publish wait for another turn: a pipeline to thousands of listeners would else
-/// keep the node from its heartbeats.
-const FAN_OUT_BYTES: usize = 8 << 20;
-/// Long enough for the machine to look at its sockets.
-const BREATH: Duration = Duration::from_micros(100);
-
-/// What was told to listeners since publishers last waited, and who does now.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct FanOut {
-    bytes: usize,
-    waiting: VecDeque<ConnId>,
-    /// Who was last let through.
-    last: Option<ConnId>,
-}
-
 fn is_container(spec: &Spec) -> bool {
     ["client", "config", "command", "cluster", "pubsub", "keyspace", "atoll"].contains(&spec.name)
 }
@@ -153,15 +140,12 @@ impl Gateway {
     }
 
     /// Tells the listeners at this node, and answers how many there are.
-    fn deliver(&mut self, kind: Kind, channel: &Bytes, message: &Bytes) -> usize {
+    pub(super) fn deliver(&mut self, kind: Kind, channel: &Bytes, message: &Bytes) -> usize {
         let listeners = core::mem::take(&mut self.listeners);
         let mut count = 0;
         let mut tell = |to: &BTreeSet<ConnId>, items: &[Reply]| {
             count += to.len();
-            self.fan_out.bytes += to.len() * (TELLING + message.len());
-            for id in to {
-                self.notify(*id, |conn| conn.push(items));
-            }
+            self.tell_each(to, items);
         };
         let bulk = |bytes: &Bytes| Reply::Bulk(bytes.clone());
         if let Some(to) = listeners.0.get(&(kind, channel.clone())) {
@@ -189,30 +173,6 @@ impl Gateway {
 }
 
 impl Node {
-    /// Whether the next command of a connection publishes, and has to wait for that.
-    pub(super) fn waits_to_publish(&mut self, now: Now, id: ConnId) -> bool {
-        let Gateway { fan_out, conns, .. } = &mut self.gateway;
-        let publishes = |args: &Args| args.is(0, "publish") || args.is(0, "spublish");
-        if !conns[&id].queue.front().is_some_and(publishes) {
-            return false;
-        }
-        if fan_out.bytes <= FAN_OUT_BYTES {
-            fan_out.last = Some(id);
-            return false;
-        }
-        fan_out.waiting.push_back(id);
-        self.timers.no_later(Timer::Publish, now.mono + BREATH);
-        true
-    }
-
-    /// They go on in their order; but who has used up the last turn comes last.
-    pub(crate) fn publish_on(&mut self) {
-        let FanOut { mut waiting, last, .. } = core::mem::take(&mut self.gateway.fan_out);
-        let mut seen = BTreeSet::from_iter(last);
-        waiting.retain(|id| seen.insert(*id));
-        self.gateway.ready.extend(waiting.into_iter().chain(last));
-    }
-
     /// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and their opposites: an answer for each channel.
     pub(crate) fn subscribe(&mut self, id: ConnId, spec: &Spec, args: &Args) {
         let kind = Kind::of(spec);
@@ -272,29 +232,20 @@ impl Node {
             // Early: a message that was told to some is promised to nobody.
             out.send_early(node, self.packet(content));
         }
-        self.hear_published(sharded, channel, message)
+        self.gateway.deliver(Kind::of_channel(sharded), channel, message)
     }
 
-    /// A message was published here or elsewhere: how many hear it at this node.
+    /// A peer has published. If it numbers its messages, what was overtaken on a detour is lost, and order kept.
     pub(crate) fn hear_published(
         &mut self,
-        sharded: bool,
-        channel: &Bytes,
-        message: &Bytes,
-    ) -> usize {
-        let kind = if sharded { Kind::Shard } else { Kind::Channel };
-        self.gateway.deliver(kind, channel, message)
-    }
-
-    /// The same, of a peer that numbers them. What was overtaken on a detour is lost, and order kept.
-    pub(crate) fn hear_in_order(
-        &mut self,
-        (from, number): (NodeId, u64),
-        (sharded, channel, message): (bool, &Bytes, &Bytes),
+        now: Now,
+        (from, number): (NodeId, Option<u64>),
+        (sharded, channel, message): (bool, Bytes, Bytes),
+        out: &mut Effects<Node>,
     ) {
         let any = self.config.planted.is(Mutant::PublishOutOfOrder);
-        if self.alive.is_published_later(from, number) || any {
-            self.hear_published(sharded, channel, message);
+        if number.is_none_or(|number| self.alive.is_published_later(from, number)) || any {
+            self.fan_out(now, (Kind::of_channel(sharded), channel, message), out);
         }
     }
 

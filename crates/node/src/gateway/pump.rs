@@ -67,6 +67,7 @@ impl Node {
             given: 0,
             reported: None,
             out: Vec::new(),
+            spliced: Vec::new(),
             answered: 0,
         };
         self.gateway.ready.extend((!conn.authenticated).then_some(id));

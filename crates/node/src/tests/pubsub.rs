@@ -1,6 +1,7 @@
 //! Messages reach whoever listens, at any node, in the shapes of both protocols.
 
 use super::*;
+use alloc::collections::BTreeMap;
 
 /// A trio at the newest level.
 fn trio() -> Trio {
@@ -108,23 +109,13 @@ fn a_message_is_not_copied_for_the_patterns_of_a_listener_that_is_too_slow() {
 
 #[test]
 fn pipelines_to_many_listeners_take_turns_and_keep_their_order() {
-    let mut trio = trio();
-    for conn in (100..300).map(ConnId) {
-        trio.ask(0, Request::Open { conn, address: "here".into() });
-        trio.commands(0, conn.0, &["SUBSCRIBE c"]);
-        trio.turn();
-    }
-    trio.replies.clear();
+    let mut trio = with_listeners(200);
     let filler = "x".repeat(20_000);
     for conn in [1, 2] {
         let lines = (0..6).map(|n| format!("PUBLISH c {filler}-{conn}{n}")).collect::<Vec<_>>();
         trio.commands(0, conn, &lines.iter().map(String::as_str).collect::<Vec<_>>());
     }
-    let heard = |trio: &Trio| {
-        let said = trio.replies.iter().filter(|(_, conn, _)| conn.0 == 299);
-        let ends = said.flat_map(|(.., text)| text.split('-').skip(1).map(|end| &end[..2]));
-        ends.collect::<Vec<_>>().join(" ")
-    };
+    let heard = |trio: &Trio| marks(trio, 299).join(" ");
     trio.turn();
     assert_eq!(heard(&trio), "10 11 12");
     trio.turns(3);
@@ -140,4 +131,82 @@ fn pipelines_to_many_listeners_take_turns_and_keep_their_order() {
         trio.turn();
     }
     assert!(heard(&trio).starts_with("10 20 11"), "{}", heard(&trio));
+}
+
+/// So many listen to `c` at the first node, from connection 100 on.
+fn with_listeners(count: u64) -> Trio {
+    let mut trio = trio();
+    for conn in (100..100 + count).map(ConnId) {
+        trio.ask(0, Request::Open { conn, address: "here".into() });
+        trio.commands(0, conn.0, &["SUBSCRIBE c"]);
+        trio.turn();
+    }
+    trio.replies.clear();
+    trio
+}
+
+/// What follows each dash that a listener has heard.
+fn marks(trio: &Trio, listener: u64) -> Vec<&str> {
+    let said = trio.replies.iter().filter(|(_, conn, _)| conn.0 == listener);
+    said.flat_map(|(.., text)| text.split('-').skip(1).map(|end| &end[..2])).collect()
+}
+
+#[test]
+fn a_long_message_is_held_once_for_each_protocol_and_keeps_its_place() {
+    let mut trio = with_listeners(3);
+    trio.run(0, 1, &["HELLO 3", "SUBSCRIBE c"]);
+    let long = "x".repeat(5 << 20);
+    let lines = ["PUBLISH c a", &format!("PUBLISH c {long}"), "PUBLISH c z"];
+    trio.commands(0, 1, &lines);
+    let (mut actions, mut heard) = (VecDeque::new(), BTreeMap::<u64, Vec<u8>>::new());
+    let (mut shared, mut reports) = (Vec::new(), 0);
+    for turn in 0..2 {
+        let now = Now { mono: Instant(trio.now + turn * 1_000_000), ..Now::default() };
+        trio.nodes[0].0.turn(&mut || now, &mut actions);
+    }
+    for action in actions {
+        if let Action::Output(Output::Shared { bytes, .. }) = &action {
+            shared.push(bytes.clone());
+        }
+        if let Action::Output(Output::Reply { conn, bytes, report, .. }) = unshared(action) {
+            heard.entry(conn.0).or_default().extend(bytes);
+            reports += usize::from(report);
+        }
+    }
+    assert_eq!((shared.len(), reports), (4, 4), "else those who read would be taken for slow");
+    shared.dedup_by_key(|it| it.as_ptr());
+    assert_eq!(shared.len(), 2);
+    let text =
+        |conn| String::from_utf8_lossy(&heard[&conn]).replace(&long, "…").replace("\r\n", " ");
+    let told = ["$1 a", "$5242880 …", "$1 z"].map(|it| format!("3 $7 message $1 c {it} "));
+    assert_eq!(text(102), told.iter().map(|it| format!("*{it}")).collect::<String>());
+    assert_eq!(text(1), told.iter().map(|it| format!(">{it}:4 ")).collect::<String>());
+}
+
+#[test]
+fn messages_of_another_node_wait_for_their_turn_and_keep_their_order() {
+    let mut trio = with_listeners(200);
+    let lines: Vec<_> = (10..30).map(|n| format!("PUBLISH c {}-{n}", "x".repeat(10_000))).collect();
+    trio.commands(1, 1, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+    trio.turns(2);
+    assert_eq!(marks(&trio, 299), ["10", "11", "12", "13", "14"]);
+    trio.commands(1, 1, &["PUBLISH c -30"]);
+    trio.turns(5);
+    assert_eq!(marks(&trio, 299), (10..=30).map(|n| n.to_string()).collect::<Vec<_>>());
+}
+
+#[test]
+fn those_that_find_no_room_are_lost_and_that_is_said_once() {
+    let mut trio = with_listeners(9);
+    let flood = format!("PUBLISH c {}", "x".repeat(1 << 20));
+    for floods in 1..=2 {
+        trio.commands(1, 1, &[flood.as_str(); 70]);
+        trio.turns(100);
+        let lost = trio.events.iter().filter(|it| it.1 == crate::Event::MessagesLost);
+        assert_eq!(lost.count(), floods);
+        for conn in (200 * floods as u64..).take(9).map(ConnId) {
+            trio.ask(0, Request::Open { conn, address: "here".into() });
+            trio.run(0, conn.0, &["SUBSCRIBE c"]); // The others were too slow.
+        }
+    }
 }

@@ -68,6 +68,11 @@ impl Core {
             b"BIG" => {
                 out.output(reply(&vec![b'x'; usize::try_from(number(1)).unwrap()]));
             }
+            b"SHARED" => {
+                let bytes = (0..number(1)).map(|at| (at % 251) as u8).collect();
+                out.output(Output::Shared { conn, bytes });
+                out.output(reply(b"+OK\r\n"));
+            }
             b"LATE" => self.late.push((now.mono + Duration::from_millis(number(1)), conn)),
             b"TELL" => {
                 out.send(NodeId(number(1)), Said(args.get(2).to_vec()));
