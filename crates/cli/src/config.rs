@@ -46,6 +46,7 @@ pub(crate) struct Config {
     pub(crate) requirepass: Option<String>,
     pub(crate) cluster_mode: bool,
     pub(crate) pipeline_order: Order,
+    pub(crate) hang_up: HangUp,
     pub(crate) tls: Option<server::TlsOptions>,
     pub(crate) max_value: usize,
     pub(crate) max_clients: Option<usize>,
@@ -74,6 +75,16 @@ pub(crate) enum Order {
     All,
     /// Only those that share a key do.
     Key,
+}
+
+/// As [`node::HangUp`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum HangUp {
+    Never,
+    #[default]
+    Stopping,
+    Unavailable,
 }
 
 /// A founding member of the cluster.
@@ -150,6 +161,8 @@ struct File {
     cluster_mode: bool,
     #[serde(default)]
     pipeline_order: Order,
+    #[serde(default)]
+    hang_up: HangUp,
     tls: Option<tls::Tls>,
     #[serde(default, deserialize_with = "size")]
     max_value: Option<u64>,
@@ -229,6 +242,7 @@ impl Config {
             request_timeout: read.request_timeout.unwrap_or(nodes::REQUEST_TIMEOUT),
             requirepass: read.requirepass.map(Spanned::into_inner),
             cluster_mode: read.cluster_mode,
+            hang_up: read.hang_up,
             pipeline_order: read.pipeline_order,
             tls: read.tls.map(Into::into),
             max_value: max_value.expect("a size is limited to what a usize holds"),

@@ -129,6 +129,11 @@ pub(crate) fn options(file: Config) -> NodeOptions {
     config.request_timeout = file.request_timeout;
     config.clients.requirepass = file.requirepass;
     config.clients.cluster_mode = file.cluster_mode;
+    config.clients.hang_up = match file.hang_up {
+        config::HangUp::Never => node::HangUp::Never,
+        config::HangUp::Stopping => node::HangUp::Stopping,
+        config::HangUp::Unavailable => node::HangUp::Unavailable,
+    };
     config.clients.is_ordered_by_key = file.pipeline_order == config::Order::Key;
     config.max_value = file.max_value;
     config.snapshot_bytes = file.snapshot_bytes;

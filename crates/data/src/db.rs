@@ -23,30 +23,27 @@ mod expiries;
 mod flushed;
 mod growth;
 mod patch;
+mod removals;
 mod sizes;
 mod swelling;
 mod undo;
 
 pub use flushed::Flushed;
 pub(crate) use patch::{Piece, lay};
+use removals::Removals;
 pub use sizes::Burden;
 use sizes::Sizes;
 
 /// Redis' `proto-max-bulk-len`.
 const DEFAULT_MAX_VALUE: usize = 512 << 20;
-/// How many counts of removals there are.
-const BUCKETS: usize = 256;
-static NONE_REMOVED: [u64; BUCKETS] = [0; BUCKETS];
+/// Marks what [`Db::modified`] says of a key that is not there: no index reaches it.
+const ABSENT: u64 = 1 << 62;
 
 /// A key and its entry as a chunk has them.
 pub(crate) fn encode(key: &[u8], entry: &Entry, out: &mut Vec<u8>) {
     key.len().encode(out);
     out.extend_from_slice(key);
     entry.encode(out);
-}
-
-fn bucket(key: &[u8]) -> usize {
-    (storage::hash_of(key) % BUCKETS as u64) as usize
 }
 
 impl Weigh for Entry {
@@ -63,10 +60,7 @@ pub struct Db {
     pub(crate) expiries: expiries::Expiries,
     /// The keys that are asked for by ranges ([`Db::is_ordered`]).
     pub(crate) ordered: BTreeSet<Bytes>,
-    /// How many keys were removed so far, by whatever, per bucket of their hash: what WATCH of an absent key
-    /// compares. Buckets keep the removal of one key from spoiling the watches of most others. Empty until a key is
-    /// removed: most groups are small and idle.
-    removals: Vec<u64>,
+    removals: Removals,
     pub(crate) sum: Sum,
     unweighed: patch::Unweighed,
     audits: Option<Box<digest::Audits>>,
@@ -129,7 +123,7 @@ impl Db {
             table,
             expiries: expiries::Expiries::default(),
             ordered: BTreeSet::new(),
-            removals: Vec::new(),
+            removals: Removals::default(),
             sum: Sum::default(),
             unweighed: patch::Unweighed::default(),
             audits: None,
@@ -271,16 +265,33 @@ impl Db {
     /// no index reaches, which changes whenever any key is removed: else a key that came and went between WATCH
     /// and EXEC would look untouched.
     pub fn modified(&self, key: &[u8], now_ms: u64) -> u64 {
-        const ABSENT: u64 = 1 << 62;
         let stored = self.get(key);
         let is_as_removed = stored.is_some() && self.edition() >= stdx::Edition::Fifth;
-        let absent = ABSENT | (self.removals()[bucket(key)] + u64::from(is_as_removed));
+        let absent = ABSENT | (self.removals.count(key) + u64::from(is_as_removed));
         stored.filter(|entry| !entry.is_due(now_ms)).map_or(absent, |entry| entry.modified)
     }
 
-    /// How many keys were removed so far: part of the replicated state, beside the entries.
-    pub fn removals(&self) -> &[u64] {
-        if self.removals.is_empty() { &NONE_REMOVED } else { &self.removals }
+    /// Whether a key of which [`Db::modified`] has said `seen` was absent all the while, though it says another number
+    /// now. That takes a look at some thousand hashes.
+    pub fn has_stayed_absent(&self, key: &[u8], seen: u64) -> bool {
+        let since =
+            seen.checked_sub(ABSENT).and_then(|it| self.removals.count(key).checked_sub(it));
+        self.get(key).is_none() && since.is_some_and(|since| self.removals.were_others(key, since))
+    }
+
+    /// An entry of this edition is next, and no key has expired for it yet.
+    pub fn expect(&mut self, edition: stdx::Edition) {
+        if self.before.is_none() {
+            self.removals.trim();
+        }
+        if edition >= stdx::Edition::Tenth {
+            self.removals.keep_hashes();
+        }
+    }
+
+    /// What is known of keys that were removed: part of the replicated state, beside the entries.
+    pub fn removals(&self) -> Vec<u64> {
+        self.removals.numbers().collect()
     }
 
     /// Only keys of etcd clients: an ordered map costs more than the rest of a write.
@@ -292,16 +303,12 @@ impl Db {
         if self.is_ordered(key) {
             self.ordered.remove(key);
         }
-        self.removals.resize(BUCKETS, 0);
-        self.removals[bucket(key)] += 1;
+        self.removals.note(key);
     }
 
-    /// Continues the counts of a snapshot; those of another version's buckets are refused.
-    pub fn set_removals(&mut self, removals: Vec<u64>) -> Result<(), WireError> {
-        if removals.len() != BUCKETS {
-            return Err(WireError::Invalid("count of removal buckets"));
-        }
-        self.removals = if removals == NONE_REMOVED { Vec::new() } else { removals };
+    /// Continues the [`Db::removals`] of a snapshot; those of another version's buckets are refused.
+    pub fn set_removals(&mut self, removals: &[u64]) -> Result<(), WireError> {
+        self.removals = Removals::of(removals)?;
         Ok(())
     }
 
@@ -430,8 +437,7 @@ impl Db {
 
     /// Any key may have been removed.
     pub(crate) fn all_removed(&mut self) {
-        self.removals.resize(BUCKETS, 0);
-        self.removals.iter_mut().for_each(|count| *count += 1);
+        self.removals.note_all();
     }
 
     /// Its scripts share their compiled code with all who have this cache.

@@ -103,8 +103,10 @@ impl Leaderless {
         (ticket, key, alone): (u64, &Bytes, bool),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
-        if self.config.staleness.is_some() && !self.config.owns() {
-            return Err(Ignored::NotAnOwner); // Who takes it for an owner still would count it as up to date.
+        // Who takes it for an owner still would count what it has forgotten, or missed since, as an owner's word.
+        let stands_in = self.config.sloppy && self.config.staleness.is_none();
+        if !stands_in && !self.config.owns() {
+            return Err(Ignored::NotAnOwner);
         }
         self.answer(now, from, (ticket, &place(key), alone), out);
         Ok(())

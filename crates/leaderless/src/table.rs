@@ -197,6 +197,13 @@ impl Table {
         self.due.first().filter(|(at, _)| at.0.saturating_add(margin) <= now.0)
     }
 
+    /// In how long the next will be.
+    pub(crate) fn overdue_in(&self, now: WallClock) -> Option<Duration> {
+        let (at, _) = self.due.first()?;
+        let at = Duration::from_micros(at.0).saturating_add(MARGIN);
+        Some(at.saturating_sub(Duration::from_micros(now.0)))
+    }
+
     /// That becomes a tombstone, with the same dot. At most one key.
     pub(crate) fn expire(&mut self, now: WallClock) -> Option<Place> {
         let (at, place) = self.overdue(now)?.clone();

@@ -44,6 +44,9 @@ impl Wish {
 impl Leaderless {
     /// The host wants to write. An owner knows what there is to replace, unless its client knows more; else others are
     /// asked first.
+    ///
+    /// A value that misses another stands beside it, and a reader is told. A deletion that does is void and nobody is:
+    /// so it first asks as many as it has to reach anyway, which meet every write wherever two writes meet.
     pub(crate) fn on_write(
         &mut self,
         now: Now,
@@ -54,10 +57,12 @@ impl Leaderless {
         let place = place(key);
         let floor = wish.floor();
         let known = self.table.whole(&place, self.config.spare_ranges, &floor);
-        if self.is_owner() && known.seen.covers(&floor) {
+        let may_be_void = wish.value.is_none() && wish.saw.is_none() && !self.config.latest_wins;
+        let need = if may_be_void { wish.acks.clamp(1, self.config.owners.len()) } else { 1 };
+        if need == 1 && self.is_owner() && known.seen.covers(&floor) {
             self.write(now, (context, place), wish, &known, out);
         } else {
-            self.gather(now, (context, place, 1), Then::Write(wish), out);
+            self.gather(now, (context, place, need), Then::Write(wish), out);
         }
         Ok(())
     }

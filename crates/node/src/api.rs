@@ -5,6 +5,7 @@ mod status;
 pub use status::{PeerStatus, ReplicaStatus, Status, Vitals};
 
 use crate::contract::Contract;
+use crate::gateway::HangUp;
 use crate::invitation::Invitation;
 use crate::resize::Sizes;
 use alloc::collections::BTreeMap;
@@ -369,6 +370,8 @@ pub struct ClientsConfig {
     pub cluster_mode: bool,
     /// Whether pipelined commands that share no key may overtake each other, unless a client says otherwise.
     pub is_ordered_by_key: bool,
+    /// Which errors close the connection instead.
+    pub hang_up: HangUp,
     /// Chance that nobody can guess, from the kernel: what ACL GENPASS makes passwords of. The server fills it in; a
     /// simulated node needs none.
     pub secret: [u8; 32],

@@ -6,6 +6,7 @@
 //!
 //! A clock may be off by `Now::wall_error`, so two that are right differ by twice that at most. Whoever differs by more
 //! from a majority of the cluster is wrong itself. Until that is over, it
+//! - goes by the time of that majority, also once it has fallen silent: an election may choose this node all the same;
 //! - leads nothing that another can lead (`leaders`): leases, the time stamps of a log and what expires by them rest on
 //!   the leader's clock;
 //! - coordinates no write where the latest wins (`quorum`): its stamps would beat all others, or none;
@@ -17,7 +18,8 @@
 //! it was ([`Clocks::steady`]). A step ahead is followed: that is how a machine goes on that was paused.
 //!
 //! One that has just started has nothing to count on from. Nodes tell each other the time when they meet, which is
-//! before they elect; and a leader whom those contradict stamps its log by theirs ([`Clocks::for_log`]).
+//! before they elect; a leader whom those contradict stamps its log by theirs ([`Clocks::for_log`]), and a coordinator
+//! stamps nothing ([`Clocks::doubt`]): its hybrid clock would never come back.
 
 use crate::api::Event;
 use crate::catalog::Standing;
@@ -50,6 +52,8 @@ struct Peer {
     came: Instant,
     /// By how many microseconds it is ahead of the clock here, at least; below zero: behind it.
     ahead: i64,
+    /// What it showed by that measure when the reading came, whatever the clock here has done since.
+    showed: WallClock,
     /// It was within a leap of the clock here, and no nearer to what is believed in its place.
     is_near: bool,
 }
@@ -108,7 +112,12 @@ impl Clocks {
         }
         let expected = self.believed.map_or(now.wall.0, count_on);
         self.withheld = now.wall.0.wrapping_sub(expected).cast_signed();
-        if self.withheld.unsigned_abs() > if self.withheld < 0 { most } else { leap } {
+        let followed = match self.off {
+            Some(_) => step(now).min(leap),
+            None if self.withheld < 0 => most,
+            None => leap,
+        };
+        if self.withheld.unsigned_abs() > followed {
             return Now { wall: WallClock(expected), ..now };
         }
         (self.believed, self.withheld) = (Some((now.wall, now.mono)), 0);
@@ -149,9 +158,25 @@ impl Clocks {
         WallClock(now.wall.0.wrapping_add_signed(self.withheld))
     }
 
-    /// By how many microseconds the clock here is wrong, or has leapt unconfirmed.
-    pub(crate) fn doubt(&self) -> Option<i64> {
-        self.off.or(self.leapt())
+    /// The time by which keys over quorums expire.
+    pub(crate) fn for_quorums(&self, now: Now) -> Now {
+        Now { wall: self.for_log(now, WallClock(0)), ..now }
+    }
+
+    /// By how many microseconds the clock here is wrong, or may be.
+    pub(crate) fn doubt(&self, now: Now) -> Option<i64> {
+        self.off.or(self.leapt()).or_else(|| self.contradicted(now))
+    }
+
+    /// By how much it is ahead of another, while it is unconfirmed and half of all that are known differ by a leap.
+    fn contradicted(&self, now: Now) -> Option<i64> {
+        if self.is_confirmed {
+            return None;
+        }
+        let ahead = |told| now.wall.0.wrapping_sub(count_on(now, told)).cast_signed();
+        let all = self.told.values().copied().map(ahead);
+        let far: Vec<i64> = all.filter(|it| it.saturating_abs() > micros(LEAP)).collect();
+        far.first().copied().filter(|_| 2 * far.len() > self.told.len())
     }
 
     /// Whether a majority has shown the same time, and none has said otherwise since.
@@ -163,17 +188,23 @@ impl Clocks {
         Some(self.withheld).filter(|it| it.saturating_abs() > micros(LEAP))
     }
 
-    /// Believes the clock here if a majority shows the same; and the majority, which finds it `off`, if it never has.
-    /// Answers whether the former.
-    fn confirm(&mut self, now: Now, nodes: usize, off: Option<i64>) -> bool {
-        let near = 1 + self.peers.values().filter(|peer| peer.is_near).count();
-        let shown = self.shown(now);
-        if 2 * near > nodes {
-            (self.believed, self.is_confirmed) = (Some((shown, now.mono)), true);
-        } else if let Some(off) = off.filter(|_| !self.is_confirmed) {
-            self.believed = Some((WallClock(shown.0.saturating_sub_signed(off)), now.mono));
-        }
-        2 * near > nodes
+    /// Believes a majority that is ahead of the clock here, or behind it; else that clock, if a majority shows about
+    /// the same. Answers whether one does.
+    fn confirm(&mut self, now: Now, nodes: usize) -> bool {
+        let is_near = 2 * (1 + self.peers.values().filter(|peer| peer.is_near).count()) > nodes;
+        let own = is_near.then(|| (self.shown(now), now.mono));
+        self.believed = self.of_most(now, nodes).or(own).or(self.believed);
+        self.is_confirmed |= is_near;
+        is_near
+    }
+
+    /// If a majority differs from the clock here in one direction, the time of the nearest of them.
+    fn of_most(&self, now: Now, nodes: usize) -> Option<(WallClock, Instant)> {
+        let mut all: Vec<&Peer> = self.peers.values().collect();
+        all.sort_unstable_by_key(|peer| peer.ahead);
+        let behind = all.get(nodes / 2).filter(|peer| peer.ahead < -allowed(now));
+        let ahead = all.iter().nth_back(nodes / 2).filter(|peer| peer.ahead > allowed(now));
+        behind.or(ahead).map(|peer| (peer.showed, peer.came))
     }
 
     /// A peer says what its clock shows. Nothing follows until it answers to what this node has said.
@@ -190,7 +221,9 @@ impl Clocks {
         });
         let from_believed = least.saturating_add(self.withheld).saturating_abs();
         let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed);
-        self.peers.insert(from, Peer { sent: reading.sent, came: now.mono, ahead, is_near });
+        let showed = WallClock(self.shown(now).0.saturating_add_signed(ahead));
+        self.peers
+            .insert(from, Peer { sent: reading.sent, came: now.mono, ahead, showed, is_near });
     }
 
     /// What this node says of its own.
@@ -246,8 +279,10 @@ impl Node {
     pub(crate) fn look_at_clocks(&mut self, now: Now, holds: Duration, out: &mut Effects<Node>) {
         let nodes = self.clocks_in_all();
         let off = self.clocks.judge(now, nodes, holds);
-        let is_confirmed = self.clocks.confirm(now, nodes, off);
-        let off = off.or(self.clocks.leapt().filter(|_| !is_confirmed));
+        let is_confirmed = self.clocks.confirm(now, nodes);
+        // That witnesses fall silent acquits no clock.
+        let still = self.clocks.off.and(Some(self.clocks.withheld)).filter(|it| *it != 0);
+        let off = off.or(still.or(self.clocks.leapt()).filter(|_| !is_confirmed));
         let off = off.filter(|_| !self.config.planted.is(Mutant::TrustClock));
         if off.is_some() != self.clocks.off.is_some() {
             Node::event(out, Event::Clock { ahead_ms: off.map(|micros| micros / 1000) });

@@ -13,6 +13,7 @@
 //! | `ops` | requests to groups: sent, sent again, answered, given up |
 //! | `writes` | which writes are open, and which wait behind one that was given up |
 //! | `finish`, `expire` | from outcomes to replies; if none came in time |
+//! | `hang_up` | errors that close the connection instead |
 //! | `local` | commands answered here: HELLO, AUTH, SELECT, ... |
 //! | `config` | CONFIG |
 //! | `tracking` | CLIENT TRACKING |
@@ -50,6 +51,7 @@ mod explain;
 mod fan_out;
 mod finish;
 mod functions;
+mod hang_up;
 mod info;
 mod keyspace;
 mod local;
@@ -73,6 +75,7 @@ mod writes;
 pub(crate) use declare::Declaration;
 #[cfg(test)]
 pub(crate) use explain::predict;
+pub use hang_up::HangUp;
 pub(crate) use route::{Route, gathered, named_by_pattern, route, share_out};
 use spread::Merge;
 pub(crate) use spread::partly_done;
@@ -211,6 +214,7 @@ pub(crate) struct Conn {
     /// The number of its last command that may wait for an element, and when that was first sent.
     pub(crate) blocked: Option<(u64, Instant)>,
     pub(crate) closing: bool,
+    pub(crate) hang_up: HangUp,
     /// What the machine was told last: [`crate::Output::Stranger`].
     pub(crate) is_stranger: bool,
     /// It says no more, and maybe reads no more.

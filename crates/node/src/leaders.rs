@@ -257,7 +257,7 @@ impl Node {
         self.rates.speaks(now);
         let slow = self.leaders.slow && !planted.is(Mutant::IgnoreSlowness);
         let is_short = self.disks.of(me) == crate::Shortage::Writes;
-        let slow = slow || is_short || self.clocks.off.is_some() || self.leaders.resigned;
+        let slow = slow || is_short || self.clocks.doubt(now).is_some() || self.leaders.resigned;
         let sending = self.sending(&self.leaders.sending, self.leaders_interval());
         self.leaders.sending.clone_from(&sending);
         let (zone, clock) = (self.config.zone.clone(), self.clocks.reading(now));

@@ -46,6 +46,7 @@
 //! | 26 | on a crowded node, groups stay quiet while they are read |
 //! | 27 | entries of the eighth edition |
 //! | 28 | entries of the ninth |
+//! | 29 | entries of the tenth; more replicas than zones are spread evenly over those |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -60,7 +61,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 28;
+pub const LEVEL: u16 = 29;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -73,7 +74,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         24 => Edition::Sixth,
         25 | 26 => Edition::Seventh,
         27 => Edition::Eighth,
-        _ => Edition::Ninth,
+        28 => Edition::Ninth,
+        _ => Edition::Tenth,
     }
 }
 
@@ -219,6 +221,8 @@ pub(crate) const CREATE_WITHOUT: u16 = 23;
 pub(crate) const NAMES_DROP: u16 = 24;
 /// And a time that goes back.
 pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
+/// And replicas that are even over zones.
+pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.
 pub(crate) const QUIET_READS: u16 = 26;
 /// And who is to lead.

@@ -138,6 +138,7 @@ pub use catalog::{
     CATALOG_GROUP, Catalog, Cut, DEFAULT_GROUP, Handover, Keyspace, Move, NodeChange, Nodes,
     Partition, Planned, Registered, Reshard, Served, Stage, Standing,
 };
+pub use gateway::HangUp;
 pub use group::{Asker, Group};
 pub use heat::Traffic;
 pub use invitation::{Cluster, Founding, Invitation, Letter, Newcomer};

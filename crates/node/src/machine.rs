@@ -205,6 +205,7 @@ impl Machine {
         self.time = self.time.max(proposal.stamp);
         if let State::Keyspace(keys) = &mut self.state {
             keys.db.set_max_value(proposal.limit);
+            keys.db.expect(proposal.edition);
             keys.db.expire_due(self.time.millis(), portion.expired);
             keys.db.begin(proposal.edition);
             keys.waiters.time_out(self.time.millis());

@@ -40,6 +40,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Seventh => 0x45,
         Edition::Eighth => 0x46,
         Edition::Ninth => 0x47,
+        Edition::Tenth => 0x48,
     }
 }
 

@@ -39,6 +39,7 @@ mod leaving;
 mod leftovers;
 mod leisure;
 mod levels;
+mod libraries;
 mod liveness;
 mod losses;
 mod many;

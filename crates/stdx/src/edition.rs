@@ -31,11 +31,13 @@ pub enum Edition {
     /// Level 28: a script or transaction that fails at one of our limits is taken back; the cached code of a library
     /// counts whole in the memory of its function.
     Ninth,
+    /// Level 29: WATCH of an absent key knows which keys were removed lately.
+    Tenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 9] = [
+    pub const ALL: [Edition; 10] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -45,9 +47,10 @@ impl Edition {
         Edition::Seventh,
         Edition::Eighth,
         Edition::Ninth,
+        Edition::Tenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Ninth;
+    pub const NEWEST: Edition = Edition::Tenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

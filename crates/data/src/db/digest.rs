@@ -35,9 +35,9 @@ impl Db {
             digest.write_u64(crate::sum::weigh(key, entry, &mut bytes));
         }
         digest.write_u64(self.table.len() as u64);
-        for (bucket, count) in self.removals.iter().enumerate().filter(|(_, count)| **count > 0) {
-            digest.write_u64(bucket as u64);
-            digest.write_u64(*count);
+        for (place, number) in (0..).zip(self.removals.numbers()).filter(|(_, it)| *it > 0) {
+            digest.write_u64(place);
+            digest.write_u64(number);
         }
         digest.finish()
     }
@@ -50,7 +50,7 @@ impl Db {
         if let Some((key, entry)) = self.arriving.as_deref() {
             digest.write_u64(crate::sum::weigh(key, entry, &mut Vec::new()));
         }
-        self.removals().iter().for_each(|count| digest.write_u64(*count));
+        self.removals.numbers().for_each(|number| digest.write_u64(number));
         digest.finish()
     }
 

@@ -25,7 +25,7 @@ const SAVED: usize = 256 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct Before {
     entries: BTreeMap<Bytes, Was>,
-    removals: Vec<u64>,
+    removals: super::removals::Mark,
     of: Occasion,
 }
 
@@ -137,7 +137,7 @@ impl Db {
     }
 
     fn remember(&mut self, of: Occasion) {
-        let before = Before { entries: BTreeMap::new(), removals: self.removals.clone(), of };
+        let before = Before { entries: BTreeMap::new(), removals: self.removals.mark(), of };
         assert!(self.before.replace(Box::new(before)).is_none(), "a savepoint was left");
     }
 
@@ -152,7 +152,8 @@ impl Db {
                 Was::Patched(overwritten) => self.unpatch(&key, &overwritten),
             }
         }
-        (self.removals, self.remains) = (before.removals, remains);
+        self.removals.go_back(before.removals);
+        self.remains = remains;
         Some(before.of)
     }
 

@@ -71,7 +71,7 @@ impl Far {
     pub(super) fn whole(&mut self) -> Db {
         self.db.freeze();
         let mut whole = Db::new(1 << 20);
-        whole.set_removals(self.db.removals().to_vec()).unwrap();
+        whole.set_removals(&self.db.removals()).unwrap();
         loop {
             match self.db.chunk(100) {
                 Lookup::Ready(Some(chunk)) => whole.load_chunk(&chunk).unwrap(),
@@ -158,7 +158,7 @@ fn equal_states_have_equal_digests() {
         }
         one.db.freeze();
         let mut loaded = Far::new();
-        loaded.db.set_removals(one.db.removals().to_vec()).unwrap();
+        loaded.db.set_removals(&one.db.removals()).unwrap();
         loop {
             match one.db.chunk(1 + prng.index(200)) {
                 Lookup::Ready(Some(chunk)) => loaded.db.load_chunk(&chunk).unwrap(),

@@ -181,7 +181,7 @@ fn leaves_a_trace(seed: u64, planted: Planted) -> bool {
     assert!(undone > 30, "seed {seed}: only {undone}");
     near.check_all();
     let mut viewed = Db::new(MAX_VALUE);
-    viewed.set_removals(frozen.removals().to_vec()).unwrap();
+    viewed.set_removals(&frozen.removals()).unwrap();
     while let Lookup::Ready(Some(chunk)) = near.chunk(100) {
         viewed.load_chunk(&chunk).unwrap();
     }

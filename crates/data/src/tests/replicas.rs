@@ -16,7 +16,7 @@ pub(super) fn snapshot(db: &mut Db, prng: &mut Prng) -> Vec<Vec<u8>> {
 
 pub(super) fn load(chunks: &[Vec<u8>], removals: &[u64]) -> Db {
     let mut db = Db::default();
-    db.set_removals(removals.to_vec()).unwrap();
+    db.set_removals(removals).unwrap();
     for chunk in chunks {
         db.load_chunk(chunk).unwrap();
     }
@@ -52,7 +52,7 @@ fn the_same_log_gives_the_same_state() {
         assert_eq!(one.digest(), two.digest(), "seed {seed}");
         one.freeze();
         assert_eq!(
-            load(&snapshot(&mut one, &mut prng), two.removals()).digest(),
+            load(&snapshot(&mut one, &mut prng), &two.removals()).digest(),
             two.digest(),
             "seed {seed}"
         );
@@ -93,7 +93,7 @@ fn what_is_not_in_memory_makes_no_difference() {
         assert_eq!(far.digest(), near.digest(), "seed {seed}");
         far.freeze();
         assert_eq!(
-            load(&snapshot(&mut far, &mut prng), near.removals()).digest(),
+            load(&snapshot(&mut far, &mut prng), &near.removals()).digest(),
             near.digest(),
             "seed {seed}"
         );
@@ -109,7 +109,7 @@ fn a_frozen_view_ignores_what_follows() {
         for index in 1..100 {
             execute(&mut db, at(1_000, index), &random_command(&mut prng));
         }
-        let (frozen, removals) = (db.digest(), db.removals().to_vec());
+        let (frozen, removals) = (db.digest(), db.removals());
         db.freeze();
         let mut chunks = Vec::new();
         loop {

@@ -234,7 +234,7 @@ fn streams_survive_snapshots() {
         while let Some(chunk) = db.chunk(1 + prng.index(3_000)).ready() {
             again.load_chunk(&chunk).unwrap();
         }
-        again.set_removals(db.removals().to_vec()).unwrap();
+        again.set_removals(&db.removals()).unwrap();
         assert_eq!((again.digest(), again.sum()), (db.digest(), db.sum()), "seed {seed}");
         again.check_all();
         again.each(|_, entry| {

@@ -65,7 +65,7 @@ fn equal_states_have_equal_sums_whatever_came_first() {
     }
     db.thaw();
     let mut other = Db::default();
-    other.set_removals(db.removals().to_vec()).unwrap();
+    other.set_removals(&db.removals()).unwrap();
     chunks.iter().rev().for_each(|chunk| other.load_chunk(chunk).unwrap());
     assert_eq!((other.sum(), other.digest()), (db.sum(), db.digest()));
     execute(
@@ -115,7 +115,11 @@ fn strings_that_are_patched_are_as_if_written_anew() {
             _ = super::run(&mut db, super::at(0, 1_000), &format!("SETRANGE {key} 0 !"));
         });
         let chunks = super::replicas::snapshot(&mut db, &mut prng);
-        assert_eq!(super::replicas::load(&chunks, twin.removals()).digest(), digest, "seed {seed}");
+        assert_eq!(
+            super::replicas::load(&chunks, &twin.removals()).digest(),
+            digest,
+            "seed {seed}"
+        );
     }
 }
 

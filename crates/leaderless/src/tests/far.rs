@@ -88,6 +88,9 @@ fn hints_come_home() {
 fn tombstones_go() {
     needs_patience(|mut far| {
         far.write(1, None);
+        for _ in 0..1_000 {
+            far.pass(u64::from(far.cores[0].counts().tombstones == 0)); // It asks first.
+        }
         assert_eq!(far.cores[0].counts().tombstones, 1);
         far.pass(60_000);
         far.cores.iter().all(|it| it.counts().tombstones == 0)

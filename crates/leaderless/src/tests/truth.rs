@@ -11,8 +11,10 @@ use stdx::{Bytes, Duration};
 pub(super) struct Wrote {
     pub key: Bytes,
     pub deletes: bool,
-    /// What it must replace.
+    /// What it may replace.
     pub saw: BTreeSet<Dot>,
+    /// What it must.
+    pub replaces: BTreeSet<Dot>,
     /// What its client had met before, by key: whoever reads it must not miss that afterwards.
     pub before: BTreeMap<Bytes, BTreeSet<Dot>>,
     /// Whether its coordinator had to find out by itself what there is: then it may replace whatever there was.
@@ -113,10 +115,7 @@ impl Truth {
     }
 
     fn stays_dead(&self, known: &Known, write: &Wrote) {
-        if write.blind {
-            return;
-        }
-        let risen = known.standing.keys().find(|dot| write.saw.contains(dot));
+        let risen = known.standing.keys().find(|dot| write.replaces.contains(dot));
         assert!(risen.is_none(), "{risen:?} has risen from the dead: {write:?} replaced it");
     }
 

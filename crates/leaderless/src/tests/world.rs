@@ -159,7 +159,7 @@ impl Trial {
         let bound = Duration::from_millis(*prng.fork(2).pick(&[0, 30, 100, 300]));
         sort.staleness = (!sort.sloppy && !bound.is_zero()).then_some(bound);
         let meet = 2 * sort.answers > count && !sort.sloppy;
-        sort.repairs_first = meet && prng.fork(3).chance(1, 2);
+        sort.repairs_first = meet && prng.fork(3).chance(3, 4);
         let patience = if hinted { 400 } else { *prng.pick(&[20, 100, 400]) };
         let patience = Duration::from_millis(patience);
         let pause = if hinted { 50 } else { *prng.pick(&[50, 200]) };
@@ -329,7 +329,9 @@ impl Trial {
     }
 
     fn ask(&mut self, node: NodeId) {
-        let Some(core) = self.world.core(node) else { return };
+        if self.world.core(node).is_none() {
+            return;
+        }
         let key: Bytes = (*self.prng.pick(&KEYS)).into();
         let client = self.prng.index(3);
         self.numbers += 1;
@@ -353,6 +355,19 @@ impl Trial {
                 .request(node, Request::Read { context, key, answers, at_once, floor, alone });
             return;
         }
+        self.write(node, (client, context), key);
+    }
+
+    /// What is acknowledged of a key, if any two writes meet.
+    fn met_by_writes(&self, key: &Bytes) -> Vec<Dot> {
+        let Sort { acks, sloppy, .. } = self.sort;
+        let meet = 2 * acks > self.catalog.owners.len() && !sloppy && self.mood.moves == 0;
+        let acked = self.truth.floor(key, (self.elapsed, Duration::ZERO));
+        acked.iter().filter(|_| meet).filter_map(|it| Some(it.dot?.0)).collect()
+    }
+
+    fn write(&mut self, node: NodeId, (client, context): (usize, u64), key: Bytes) {
+        let core = self.world.core(node).expect("it runs");
         let read = self.saw.remove(&(client, key.clone()));
         let owner = core.is_owner();
         let known = core.look(&key);
@@ -363,12 +378,17 @@ impl Trial {
         let fresh = |saw: &Vec<Dot>| self.faults || owner && *saw == here;
         let saw = read.filter(fresh).filter(|_| self.prng.chance(2, 3));
         let deletes = self.prng.chance(1, 3);
+        let seen: BTreeSet<Dot> = saw.clone().unwrap_or(here).into_iter().collect();
+        let mut replaces = if saw.is_some() || knows { seen.clone() } else { BTreeSet::new() };
+        let asks = deletes && saw.is_none() && !self.sort.latest_wins && self.sort.acks > 1;
+        replaces.extend(self.met_by_writes(&key).into_iter().filter(|_| asks));
         let write = Wrote {
             key: key.clone(),
             deletes,
-            saw: saw.clone().unwrap_or(here).into_iter().collect(),
+            saw: seen,
+            replaces,
             before: self.met_by(client),
-            blind: saw.is_none() && !knows,
+            blind: saw.is_none() && !knows || asks,
             dot: None,
             lasts: false,
             acked: false,

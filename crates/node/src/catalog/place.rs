@@ -139,7 +139,7 @@ impl Catalog {
             let witnesses = usize::from(contract.witness.is_some());
             for is_witness in (0..replicas).map(|nth| nth + witnesses >= replicas) {
                 let hosts = self.hosting(&loads, contract, is_witness);
-                let Some(node) = self.register.roomiest(&hosts, &nodes, contract) else { break };
+                let Some(node) = self.roomiest(&hosts, &nodes, contract) else { break };
                 loads.entry(node).and_modify(|load| load.replicas += 1);
                 nodes.push(node);
             }

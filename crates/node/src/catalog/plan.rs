@@ -1,5 +1,5 @@
-//! Which partition moves next, and where to: away from a node that leaves, out of a zone that it is in twice, or from a
-//! node that holds more than its share.
+//! Which partition moves next, and where to: away from a node that leaves, into the zone of its leaders, out of a zone
+//! that has too many of its replicas, or from a node that holds more than its share.
 //!
 //! Derived from the catalog and from what all hear of disks (`room`), so whoever leads it goes on where the one before
 //! was, and what a preview shows is what will be done.
@@ -66,8 +66,8 @@ impl Catalog {
             return None;
         }
         let (loads, left) = (self.loads(able), room.beside(self));
-        let balancing =
-            || self.separating(&loads, &left, able).or_else(|| self.evening(&loads, &left, able));
+        let ways = [Catalog::homing, Catalog::separating, Catalog::evening];
+        let balancing = || ways.iter().find_map(|way| way(self, &loads, &left, able));
         self.vacating(&loads, &left, able)
             .or_else(|| self.register.is_balancing().then(balancing)?)
     }
@@ -215,7 +215,7 @@ impl Catalog {
                 if was_last && loads.keys().any(|it| is_home(it) && !from.contains(it)) {
                     loads.retain(|target, _| is_home(target));
                 }
-                to.push(heir.or_else(|| self.register.roomiest(loads, &to, contract))?);
+                to.push(heir.or_else(|| self.roomiest(loads, &to, contract))?);
             }
             self.admit_move(&partition.name, &to).ok()?;
             let planned = Planned { name: partition.name.clone(), from, to };
@@ -226,7 +226,34 @@ impl Catalog {
         })
     }
 
-    /// Out of a zone in which a partition has two replicas, into one in which it has none.
+    /// Into the zone of a partition's leaders, if it has no replica there that could lead.
+    fn homing(&self, loads: &Loads, left: &Left<'_>, able: Able<'_>) -> Option<Planned> {
+        let mut astray = self.movable().filter(|(keyspace, it)| self.is_astray(keyspace, it));
+        astray.find_map(|(keyspace, partition)| {
+            let (contract, from) = (&keyspace.contract, nodes(partition));
+            let witness = contract.witness_of(&partition.members);
+            let homes = loads.iter().filter(|(node, _)| self.is_at_home(contract, &[**node], None));
+            let sources = || from.iter().copied().filter(|node| Some(*node) != witness);
+            let ways = homes.flat_map(|(to, load)| sources().map(move |it| (it, *to, load.cost())));
+            let could = ways.filter_map(|(source, target, cost)| {
+                let planned = self.swapped((keyspace, partition), source, target)?;
+                let fits = left.admits((keyspace, partition), source, target)
+                    && planned.preflight((keyspace, partition), &self.register, able).is_ok();
+                let relief = loads.get(&source).map_or(u64::MAX, |load| load.relief());
+                fits.then(|| ((self.crowding(&planned.to), cost, Reverse(relief)), planned))
+            });
+            could.min_by_key(|(rank, _)| *rank).map(|(_, planned)| planned)
+        })
+    }
+
+    /// Whether its contract names a zone in which no replica could lead.
+    pub(crate) fn is_astray(&self, keyspace: &Keyspace, partition: &Partition) -> bool {
+        let contract = &keyspace.contract;
+        let witness = contract.witness_of(&partition.members);
+        contract.zone.is_some() && !self.is_at_home(contract, &nodes(partition), witness)
+    }
+
+    /// Out of a zone in which a partition has two replicas more than in another, into that.
     fn separating(&self, loads: &Loads, left: &Left<'_>, able: Able<'_>) -> Option<Planned> {
         let zones = |nodes: &[NodeId]| self.register.zones(nodes).len();
         self.movable().find_map(|(keyspace, partition)| {
@@ -234,12 +261,12 @@ impl Catalog {
             let mut targets = loads.clone();
             targets
                 .retain(|to, _| from.iter().all(|it| left.admits((keyspace, partition), *it, *to)));
-            let target = self.register.roomiest(&targets, &from, &keyspace.contract)?;
+            let target = self.roomiest(&targets, &from, &keyspace.contract)?;
             from.sort_by_key(|node| loads.get(node).map(|load| Reverse(load.relief())));
             let mut could =
                 from.iter().filter_map(|it| self.swapped((keyspace, partition), *it, target));
             could.find(|it| {
-                zones(&it.to) > zones(&from)
+                self.crowding(&it.to) < self.crowding(&from)
                     && it.preflight((keyspace, partition), &self.register, able).is_ok()
             })
         })
@@ -298,10 +325,10 @@ impl Catalog {
             let have: Loads = from.iter().filter_map(|it| Some((*it, *loads.get(it)?))).collect();
             to.iter().for_each(|node| _ = loads.entry(*node).and_modify(|it| it.replicas += 1));
             while to.len() < count {
-                let next = self.register.roomiest(&have, &to, wanted);
+                let next = self.roomiest(&have, &to, wanted);
                 let next = next.or_else(|| from.iter().copied().find(|node| !to.contains(node)));
                 let others = || self.hosting(&loads, wanted, false);
-                let next = next.or_else(|| self.register.roomiest(&others(), &to, wanted))?;
+                let next = next.or_else(|| self.roomiest(&others(), &to, wanted))?;
                 loads.entry(next).and_modify(|load| load.replicas += 1);
                 to.push(next);
             }
@@ -344,12 +371,12 @@ impl Catalog {
         (!leaves_home).then(|| Planned { name: partition.name.clone(), from, to })
     }
 
-    /// Whether a partition would be in as many zones on `target` instead of `source`.
+    /// Whether a partition would be as even over zones on `target` instead of `source`.
     fn keeps_zones(&self, partition: &Partition, source: NodeId, target: NodeId) -> bool {
         let from = nodes(partition);
         let to: Vec<NodeId> =
             from.iter().copied().filter(|it| *it != source).chain([target]).collect();
-        self.register.zones(&to).len() >= self.register.zones(&from).len()
+        self.crowding(&to) <= self.crowding(&from)
     }
 
     /// Whether one of these nodes could lead the partition in the zone of its leaders; `witness` could not.
@@ -380,21 +407,39 @@ impl Nodes {
     fn zones(&self, nodes: &[NodeId]) -> BTreeSet<(&str, Option<NodeId>)> {
         nodes.iter().filter_map(|node| self.zone(*node)).collect()
     }
+}
 
-    /// Who should get a replica beside those on `taken`: in a zone of its own if there is one, that of the leaders
-    /// first; with the most room.
+impl Catalog {
+    /// How unevenly nodes stand in zones: a replica that goes where there are two fewer lessens it. Older nodes only
+    /// count the zones.
+    fn crowding(&self, nodes: &[NodeId]) -> usize {
+        match self.level >= crate::level::EVEN_ZONES {
+            true => nodes.iter().map(|node| self.neighbours(*node, nodes)).sum(),
+            false => nodes.len() - self.register.zones(nodes).len(),
+        }
+    }
+
+    /// How many of these stand in the zone of `node`.
+    fn neighbours(&self, node: NodeId, among: &[NodeId]) -> usize {
+        let zone = self.register.zone(node);
+        among.iter().filter(|it| zone.is_some() && self.register.zone(**it) == zone).count()
+    }
+
+    /// Who should get a replica beside those on `taken`: in the zone that has the fewest, that of the leaders first; with
+    /// the most room.
     pub(super) fn roomiest(
         &self,
         loads: &Loads,
         taken: &[NodeId],
         contract: &Contract,
     ) -> Option<NodeId> {
-        let zones = self.zones(taken);
+        let zones = self.register.zones(taken);
         let free = loads.iter().filter(|(node, _)| !taken.contains(node));
-        let shares = |node: &NodeId| self.zone(*node).is_some_and(|zone| zones.contains(&zone));
+        let most = if self.level >= crate::level::EVEN_ZONES { usize::MAX } else { 1 };
+        let shares = |node: &NodeId| self.neighbours(*node, taken).min(most);
         let home =
             contract.zone.as_deref().map(|zone| (zone, None)).filter(|it| !zones.contains(it));
-        let away = |node: &NodeId| self.zone(*node) != home;
+        let away = |node: &NodeId| self.register.zone(*node) != home;
         free.min_by_key(|(node, load)| (shares(node), away(node), load.cost(), **node))
             .map(|(node, _)| *node)
     }

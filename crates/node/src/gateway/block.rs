@@ -182,9 +182,7 @@ impl Node {
     /// Ends a wait if the node is stopping. Through the log: an element may be on its way to the client.
     pub(super) fn send_away(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         if self.gateway.waits.are_ended {
-            let reply =
-                Reply::err("UNBLOCKED this node is stopping: nothing was taken; ask another");
-            self.end_wait(now, number, reply, out);
+            self.end_wait(now, number, Reply::err(super::hang_up::STOPPING), out);
         }
     }
 

@@ -61,11 +61,11 @@ impl Conn {
         format!(
             "id={} addr={} laddr= fd=0 name={} age={age} idle=0 flags={flags} db={} sub={} psub={} ssub={} \
              multi={multi} watch={} qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 \
-             tot-mem=0 events=r cmd={} user={} redir={redirect} resp={resp} lib-name={} lib-ver={}\n",
+             tot-mem=0 events=r cmd={} user={} redir={redirect} resp={resp} lib-name={} lib-ver={} keyspace={}\n",
             id.0,
             self.address,
             self.name,
-            self.keyspace,
+            self.database().parse().unwrap_or(0_u64), // Clients take it for a number.
             self.count(Kind::Channel),
             self.count(Kind::Pattern),
             self.count(Kind::Shard),
@@ -74,6 +74,7 @@ impl Conn {
             self.user,
             self.library.0,
             self.library.1,
+            self.keyspace,
         )
     }
 }

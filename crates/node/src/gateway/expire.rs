@@ -181,15 +181,13 @@ impl Node {
             _ if open.is_some_and(|op| op.forgotten.is_some()) => {
                 "the first was lost, and is not kept".into()
             }
-            _ if open.is_some_and(|op| op.waits)
-                && self
-                    .groups
-                    .get(&group)
-                    .is_some_and(|it| it.machine.ahead_of(now.wall).is_some()) =>
-            {
-                "the time of the keyspace is ahead and stands still (KEYSPACE REWIND)".into()
+            _ => {
+                let waited_at = self.groups.get(&group).filter(|_| open.is_some_and(|op| op.waits));
+                match waited_at.and_then(|it| it.machine.ahead_of(now)) {
+                    Some(ahead) => format!("the time of the keyspace is {ahead}"),
+                    None => self.no_quorum(now, group),
+                }
             }
-            _ => self.no_quorum(now, group),
         }
     }
 

@@ -41,6 +41,7 @@ impl Conn {
         self.without_evidence();
         if let Reply::Error(text) = reply {
             self.erred = Some(text.to_string());
+            self.may_hang_up(text);
         }
         match self.muted {
             Muted::No | Muted::Next => reply.encode(self.version, &mut self.out),

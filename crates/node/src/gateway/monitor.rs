@@ -29,7 +29,7 @@ fn quote(arg: &[u8], line: &mut String) {
 
 impl Conn {
     /// The selected database, as Redis numbers it where it has a number.
-    fn database(&self) -> &str {
+    pub(super) fn database(&self) -> &str {
         match self.keyspace.strip_prefix("db") {
             _ if self.keyspace == "default" => "0",
             Some(number) if number.bytes().all(|byte| byte.is_ascii_digit()) => number,

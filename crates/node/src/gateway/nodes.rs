@@ -4,6 +4,7 @@ use super::pump::Known;
 use super::{Busy, What};
 use crate::api::ConnId;
 use crate::catalog::{CATALOG_GROUP, Change, NodeChange, Planned, Registered, Standing};
+use crate::contract::Replication;
 use crate::invitation::{Invitation, Letter, Newcomer};
 use crate::proposal::Operation;
 use crate::state::Node;
@@ -143,15 +144,20 @@ impl Node {
     /// Refused if a keyspace on the node could not change its replicas, since too few of them are heard.
     pub(crate) fn movable(&self, now: Now, node: NodeId) -> Result<(), Reply> {
         let up = |at: NodeId| at == self.identity.node || self.answers(now, at);
-        let held = self.catalog().partitions().map(|(_, partition)| partition);
-        for partition in held.filter(|it| it.replica_on(node).is_some()) {
+        let held = self.catalog().partitions().filter(|(_, it)| it.replica_on(node).is_some());
+        for (keyspace, partition) in held {
             let of = partition.serving().len();
             let heard = partition
                 .serving()
                 .iter()
                 .filter(|(_, at)| up(*at) && !partition.is_damaged(partition.serving(), *at))
                 .count();
-            let needs = protocol::quorum::majority(of);
+            let needs = match keyspace.contract.replication {
+                Replication::Abd { r, w, .. } => (of + 1).saturating_sub(r.min(w).into()),
+                // Of two owners, the one that stays has all that can be had.
+                Replication::Quorum { .. } if of == 2 && !up(node) => 1,
+                _ => protocol::quorum::majority(of),
+            };
             if heard < needs {
                 return Err(Reply::err(format!(
                     "ERR keyspace {} has {heard} of {of} replicas up and needs {needs} to change them: bring its \

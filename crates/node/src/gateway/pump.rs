@@ -62,6 +62,7 @@ impl Node {
             limit: None,
             blocked: None,
             closing: false,
+            hang_up: self.config.clients.hang_up,
             is_stranger: false,
             ended: false,
             given: 0,

@@ -32,6 +32,7 @@ impl Node {
             row("contract", contract.to_string()),
             row("state", self.state(keyspace)),
         ];
+        rows.extend(self.astray(keyspace, partition).map(|text| row("zone", text)));
         rows.extend(keyspace.reshard.as_ref().map(|it| row("keys", self.on_their_way(it))));
         if let Some(more) = self.show_quorum(keyspace, partition) {
             rows.extend(more);
@@ -52,6 +53,17 @@ impl Node {
             ));
         }
         Reply::Map(rows.into_iter().map(|(key, value)| (Reply::bulk(key), value)).collect())
+    }
+
+    /// Why the zone of its leaders has no effect, on one partition or on any.
+    fn astray(&self, keyspace: &Keyspace, one: Option<&Partition>) -> Option<String> {
+        let (catalog, zone) = (self.catalog(), keyspace.contract.zone.as_ref()?);
+        let shown = one.map_or(&keyspace.partitions[..], core::slice::from_ref);
+        let first = &shown.iter().find(|it| catalog.is_astray(keyspace, it))?.name;
+        Some(match catalog.register().iter().any(|(_, node)| node.zone == *zone) {
+            true => format!("{first} has no replica in {zone}: NODE REBALANCE moves one there"),
+            false => format!("no node stands in {zone}"),
+        })
     }
 
     fn state(&self, keyspace: &Keyspace) -> &'static str {
@@ -121,12 +133,7 @@ impl Node {
             let (heard, of, needs) = self.quorum_told(now, group);
             rows.push(("term".into(), Reply::int(group.raft.term())));
             rows.push(("applied".into(), Reply::int(group.machine.applied())));
-            if let Some(ahead) = group.machine.ahead_of(now.wall).map(|it| it.as_secs()) {
-                rows.push(row(
-                    "time",
-                    format!("{ahead} s ahead: it stands still (KEYSPACE REWIND)"),
-                ));
-            }
+            rows.extend(group.machine.ahead_of(now).map(|text| row("time", text)));
             rows.push(match group.hears_leader(now) {
                 true => row("heard", "its leader"),
                 false => row("heard", format!("{heard} of {of}, needs {needs}")),

@@ -44,7 +44,12 @@ impl Item {
     }
 
     fn watches_hold(&self, db: &Db, cx: Context) -> bool {
-        self.watches().iter().all(|(key, modified)| db.modified(key, cx.now_ms) == *modified)
+        /// Of more keys it would take too long to find out who was removed.
+        const FEW: usize = 1024;
+        let are_few = self.watches().len() <= FEW;
+        self.watches().iter().all(|(key, seen)| {
+            db.modified(key, cx.now_ms) == *seen || are_few && db.has_stayed_absent(key, *seen)
+        })
     }
 
     /// `Err` if it was taken back.

@@ -154,7 +154,7 @@ impl Machine {
             }
             State::Keyspace(keys) => {
                 keys.db.freeze();
-                let (fences, removals) = (keys.fences.by_name.clone(), keys.db.removals().to_vec());
+                let (fences, removals) = (keys.fences.by_name.clone(), keys.db.removals());
                 let (loading, moved) = (keys.loading, keys.moved);
                 match loading {
                     _ if moved > 0 => {
@@ -258,13 +258,13 @@ impl Machine {
                 (applied, time, sessions, State::Catalog(catalog))
             }
             Header::Keyspace { applied, time, sessions, fences, removals } => {
-                (applied, time, sessions, keyspace(db, fences, removals, (None, 0))?)
+                (applied, time, sessions, keyspace(db, fences, &removals, (None, 0))?)
             }
             Header::Restored { applied, time, sessions, fences, removals, loading } => {
-                (applied, time, sessions, keyspace(db, fences, removals, (Some(loading), 0))?)
+                (applied, time, sessions, keyspace(db, fences, &removals, (Some(loading), 0))?)
             }
             Header::Moved { applied, time, sessions, fences, removals, loading, moved } => {
-                (applied, time, sessions, keyspace(db, fences, removals, (loading, moved))?)
+                (applied, time, sessions, keyspace(db, fences, &removals, (loading, moved))?)
             }
         };
         match &mut state {
@@ -290,7 +290,7 @@ impl Machine {
 fn keyspace(
     mut db: Db,
     fences: BTreeMap<String, u64>,
-    removals: Vec<u64>,
+    removals: &[u64],
     (loading, moved): (Option<Loading>, u64),
 ) -> Result<State, WireError> {
     db.set_removals(removals)?;

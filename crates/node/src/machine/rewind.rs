@@ -4,24 +4,27 @@
 
 use super::{Keys, Machine};
 use crate::clocks::LEAP;
-use stdx::{Duration, WallClock};
+use stdx::{Duration, Now, WallClock};
 use wire::resp::Reply;
 
-fn lead(time: WallClock, wall: WallClock) -> Option<Duration> {
-    Some(Duration::from_micros(time.0.saturating_sub(wall.0))).filter(|it| *it > LEAP)
+fn lead(time: WallClock, wall: WallClock) -> Duration {
+    Duration::from_micros(time.0.saturating_sub(wall.0))
 }
 
 impl Machine {
-    /// By how much its time is ahead of a clock, if by more than a leap.
-    pub(crate) fn ahead_of(&self, wall: WallClock) -> Option<Duration> {
-        lead(self.time, wall)
+    /// For people: how far its time is ahead, if a right clock cannot have stamped it.
+    pub(crate) fn ahead_of(&self, now: Now) -> Option<String> {
+        let ahead = lead(self.time, now.wall);
+        let remedy = if ahead > LEAP { " (KEYSPACE REWIND)" } else { "" };
+        (ahead > now.wall_error.saturating_mul(2).max(Duration::from_secs(1)))
+            .then(|| format!("{} s ahead: it stands still{remedy}", ahead.as_secs()))
     }
 }
 
 impl Keys {
     /// Sets `time` back `to` the present, unless that is about to catch up.
     pub(super) fn rewind(&mut self, time: &mut WallClock, to: WallClock) -> Reply {
-        if lead(*time, to).is_none() {
+        if lead(*time, to) <= LEAP {
             return Reply::ok();
         }
         if self.db.due_upto(time.millis(), 1) > 0 {

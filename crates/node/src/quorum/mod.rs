@@ -417,6 +417,7 @@ impl Node {
 
     /// True if the core needs less of the log than before.
     fn step_quorum(&mut self, now: Now, id: GroupId, word: Word, out: &mut Effects<Node>) -> bool {
+        let now = self.clocks.for_quorums(now);
         let Quorums { members, effects, said, parcels, .. } = &mut self.quorums;
         let Some(member) = members.get_mut(&id) else { return false };
         let (identity, vouching, logged) = (self.identity, &self.vouching, &mut self.logged);

@@ -185,6 +185,19 @@ impl Plan {
         self
     }
 
+    /// Refuses to wait for more replicas than there are: it would get less than it has asked for.
+    pub(super) fn is_within(&self, n: u16, name: &str) -> Result<(), Reply> {
+        let Options { answers, acks, .. } = self.options;
+        let reads = !matches!(self.task, Task::Set { .. } | Task::Delete);
+        let asked = [("R", answers.filter(|_| reads)), ("W", acks.filter(|_| self.writes()))];
+        match asked.into_iter().find(|(_, number)| *number > Some(n.into())) {
+            Some((which, Some(number))) => {
+                Err(Reply::err(format!("ERR {which}={number}: keyspace {name} has N={n} replicas")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Whether it reads any number of keys, and shows none of their values.
     pub(super) fn only_counts(&self) -> bool {
         matches!(&self.task, Task::Read(args) if args.is(0, "exists") || args.is(0, "touch"))

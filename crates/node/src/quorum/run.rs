@@ -290,7 +290,7 @@ impl Node {
     ) -> impl Fn(&Item) -> Result<Plan, Reply> {
         let member = &self.quorums.members[&group];
         let keyspace = &member.info.keyspace;
-        let (off, stamps) = (self.clocks.doubt(), is_lww(keyspace.contract.conflict.as_ref()));
+        let (off, stamps) = (self.clocks.doubt(now), is_lww(keyspace.contract.conflict.as_ref()));
         let (name, least) = (&keyspace.name, least_acks(&keyspace.contract));
         let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
         let is_full = self.is_quorum_full(group);
@@ -303,6 +303,7 @@ impl Node {
                 (Item::Exec { .. }, _) => return Err(not_offered("transactions are", name)),
                 _ => return Err(not_offered("this is", name)),
             };
+            plan.is_within(keyspace.contract.replication.replicas(), name)?;
             match (&plan.task, off) {
                 _ if plan.writes() && plan.options.acks.is_some_and(|acks| acks < least) => {
                     Err(too_few(name, least))
@@ -394,6 +395,7 @@ impl Node {
 
     /// Answers a command that has nothing more to ask.
     fn quorum_answered(&mut self, now: Now, part: Part) {
+        let now = self.clocks.for_quorums(now);
         let running = self.quorums.running.get_mut(&part.number).expect("it runs");
         let keyspace = &self.quorums.members[&running.group].info.keyspace;
         let command = &mut running.commands[part.command];

@@ -134,6 +134,7 @@ fn each_level_writes_the_edition_that_its_nodes_read() {
         (26, 0x45),
         (27, 0x46),
         (28, 0x47),
+        (29, 0x48),
     ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };

@@ -1,10 +1,11 @@
 //! Keyspaces over quorums beside others, with long values, and with clients that go away.
 
+use super::quorums::DECLARE;
 use super::{Trio, config};
 use crate::message::Content;
 use crate::proposal::Outcome;
 use crate::{Config, ConnId, Request};
-use stdx::NodeId;
+use stdx::{Instant, NodeId, Now};
 
 const QUORUM: &str = "CONSISTENCY eventual REPLICATION quorum N=3";
 
@@ -249,5 +250,43 @@ fn long_options_are_not_copied_for_each_partition() {
     for options in [["R=1"; 50].join(" "), format!("R={:0200}", 1)] {
         let said = trio.run(0, 1, &[&format!("ATOLL WITH {options} MGET a:1 a:2 a:3 a:4 a:5")]);
         assert_eq!(said, "-ERR expected at most 128 bytes of R=, N= and W=");
+    }
+}
+
+#[test]
+fn to_wait_for_more_replicas_than_there_are_is_refused() {
+    let mut trio = Trio::with_cart("");
+    let lines = ["ATOLL WITH W=4 SET cart:1 x", "ATOLL WITH R=9 W=3 DEL cart:1", "GET cart:1"];
+    assert_eq!(trio.run(0, 1, &lines), "-ERR W=4: keyspace cart has N=3 replicas :0 $-1");
+    let said = trio.run(0, 1, &["ATOLL WITH R=4", "SET cart:1 x", "GET cart:1"]);
+    assert_eq!(said, "+OK +OK -ERR R=4: keyspace cart has N=3 replicas");
+}
+
+#[test]
+fn what_has_expired_is_freed_a_minute_later_however_quiet_it_is() {
+    let mut trio = Trio::with_cart("");
+    let lines: Vec<_> = (1..=4).map(|n| format!("SET cart:{n} x EX {}", 10 * n)).collect();
+    trio.run(0, 1, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+    trio.turns(63_000);
+    for left in (0..4).rev() {
+        trio.turns(10_000);
+        let counts = trio.nodes[0].0.core().quorums().next().unwrap().1.counts();
+        assert_eq!(counts.keys - counts.tombstones, left);
+    }
+}
+
+#[test]
+fn a_lost_node_is_taken_out_if_its_keyspaces_can_do_without_it_by_their_own_rules() {
+    let registers = "KEYSPACE CREATE cart CONSISTENCY linearizable REPLICATION abd N=2 R=1 W=2";
+    for (declare, refused) in [(registers, true), (&format!("{DECLARE} N=2 R=1 W=2"), false)] {
+        let mut trio = Trio::new();
+        trio.turns(1_500);
+        assert_eq!(trio.run(0, 1, &[declare]), "+OK");
+        let cart = trio.nodes[0].0.core().catalog().get("cart").unwrap();
+        let lost = cart.partitions[0].members.iter().map(|it| it.1).max().unwrap();
+        trio.cut = Some(lost);
+        trio.turns(5_000);
+        let now = Now { mono: Instant(trio.now), ..Now::default() };
+        assert_eq!(trio.nodes[0].0.core().movable(now, lost).is_err(), refused, "{declare}");
     }
 }

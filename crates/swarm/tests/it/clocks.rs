@@ -271,3 +271,86 @@ fn who_waits_in_vain_hears_why_and_a_wrong_clock_rewinds_nothing() {
     cluster.pass(Duration::from_secs(10));
     assert!(cluster.ask(leader, "KEYSPACE REWIND default").starts_with("-TRYAGAIN no majority"));
 }
+
+impl Cluster {
+    /// A clock goes ahead by five minutes, in steps that are each followed.
+    fn creep(&mut self, node: NodeId) {
+        for _ in 0..6 {
+            self.world.apply(&Fault::ClockJump(node, 50_000_000));
+            self.pass(Duration::from_millis(100));
+        }
+    }
+
+    fn knows_itself_wrong(&self, node: NodeId) -> bool {
+        self.world.core(node).unwrap().status(self.world.clock(node)).clock_ahead_ms != 0
+    }
+}
+
+#[test]
+fn a_node_that_is_known_to_be_wrong_goes_by_the_others_though_it_has_to_lead() {
+    let mut cluster = Cluster::with_expiries();
+    let wrong = Vec::from_iter(cluster.world.ids()).into_iter().find(|it| *it != cluster.leader());
+    let wrong = wrong.unwrap();
+    assert_eq!(cluster.ask(wrong, "KEYSPACE CREATE one REPLICATION raft N=1"), "+OK");
+    cluster.creep(wrong);
+    cluster.pass(Duration::from_secs(10));
+    for line in ["SET one:lock a NX EX 200", "SET last:k v EX 200", "SET k v EX 200"] {
+        assert_eq!(cluster.ask(cluster.leader(), line), "+OK");
+    }
+    cluster.ask(wrong, &format!("KEYSPACE MOVE one TO {wrong}"));
+    cluster.pass(Duration::from_secs(10));
+    assert!(cluster.ask(wrong, "KEYSPACE SHOW one").contains(&format!("leader $1 {wrong}")));
+    cluster.shows_everywhere("$1 v");
+    assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 200"), "$-1");
+    cluster.pass(Duration::from_secs(200));
+    assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 200"), "+OK");
+}
+
+#[test]
+fn that_witnesses_fall_silent_acquits_no_clock_but_to_be_set_right_does() {
+    let mut cluster = Cluster::with_expiries();
+    let wrong = NodeId(1);
+    cluster.creep(wrong);
+    cluster.pass(Duration::from_secs(10));
+    assert!(cluster.knows_itself_wrong(wrong));
+    [2, 3].map(NodeId).into_iter().for_each(|node| cluster.world.crash(node));
+    cluster.pass(Duration::from_secs(30));
+    assert!(cluster.knows_itself_wrong(wrong) && !cluster.follows_its_clock(wrong));
+    [4, 5].map(NodeId).into_iter().for_each(|node| cluster.world.crash(node));
+    cluster.world.apply(&Fault::ClockJump(wrong, -300_000_000));
+    cluster.pass(Duration::from_secs(5));
+    assert!(!cluster.knows_itself_wrong(wrong) && cluster.follows_its_clock(wrong));
+}
+
+#[test]
+fn a_node_that_starts_with_a_clock_that_has_leapt_stamps_nothing_and_hides_no_key() {
+    for (by, down) in [(DAY, 0), (-DAY, 0), (DAY, 2)] {
+        let mut cluster = Cluster::with_expiries();
+        let wrong = NodeId(1);
+        let last = |node| cluster.world.core(node).unwrap().quorums().last().unwrap().1;
+        let spare = Vec::from_iter((2..=5).map(NodeId).filter(|it| !last(*it).is_owner()));
+        spare.into_iter().take(down).chain([wrong]).for_each(|node| cluster.world.crash(node));
+        cluster.pass(Duration::from_secs(1));
+        cluster.world.apply(&Fault::ClockJump(wrong, by));
+        cluster.world.restart(wrong);
+        for _ in 0..20 {
+            let said = cluster.ask(wrong, "SET last:new x");
+            assert!(said.starts_with("-CLUSTERDOWN the clock"), "{by}, {down} down: {said}");
+            assert_eq!(cluster.ask(wrong, "GET last:k"), "$1 v");
+            cluster.pass(Duration::from_millis(300));
+        }
+        cluster.world.apply(&Fault::ClockJump(wrong, -by));
+        cluster.pass(Duration::from_secs(5));
+        assert_eq!(cluster.ask(wrong, "SET last:new x"), "+OK");
+    }
+}
+
+#[test]
+fn a_time_that_stands_still_for_less_than_a_minute_is_told_of_too() {
+    let mut cluster = Cluster::with_expiries();
+    cluster.jump_all(55_000_000);
+    assert_eq!(cluster.ask(NodeId(1), "SET a 1"), "+OK");
+    cluster.jump_all(-55_000_000);
+    let leader = cluster.leader();
+    assert!(cluster.ask(leader, "BLPOP queue 1").ends_with(" s ahead: it stands still"));
+}

@@ -207,3 +207,49 @@ fn a_witness_does_not_keep_a_partition_in_the_zone_of_its_leaders() {
         assert!(kept && !plan.is_empty(), "{zones:?}: {plan:?}");
     }
 }
+
+fn declare(catalog: &mut Catalog, words: &str) {
+    let contract =
+        crate::contract::parse(&Vec::from_iter(words.split(' ')), 7).expect("a contract");
+    let create = Change::Create { name: "k".into(), contract };
+    let Changed::Announced(epoch) = catalog.change(create) else { panic!("not announced") };
+    catalog.change(Change::Activate { name: "k".into(), epoch });
+}
+
+fn rebalance(catalog: &mut Catalog) {
+    catalog.change(Change::Nodes(NodeChange::Balance { wanted: true }));
+    let plan = catalog.planned(ALL, &Room::default()).0;
+    carried_out(catalog, &plan);
+}
+
+#[test]
+fn no_zone_has_a_majority_of_five_replicas_in_three_zones() {
+    let most_in_one = |catalog: &Catalog| {
+        let each = catalog.get("k").unwrap().partitions.iter().map(nodes);
+        let most = |all: Vec<NodeId>| all.iter().map(|it| catalog.neighbours(*it, &all)).max();
+        each.filter_map(most).max().unwrap()
+    };
+    for (level, at_first) in [(28, 3), (29, 2)] {
+        let mut catalog = catalog(&["a", "a", "a", "b", "c", "b", "c"], 1);
+        catalog.change(Change::Raise { level });
+        declare(&mut catalog, "REPLICATION raft N=5 PARTITIONS 12");
+        assert_eq!(most_in_one(&catalog), at_first, "older nodes must place them alike");
+        catalog.change(Change::Raise { level: 29 });
+        rebalance(&mut catalog);
+        assert_eq!(most_in_one(&catalog), 2);
+    }
+}
+
+#[test]
+fn rebalancing_gives_each_partition_a_replica_in_the_zone_of_its_leaders() {
+    let mut catalog = catalog(&["a", "b", "c", "d", "a", "b", "c"], 1);
+    catalog.change(Change::Raise { level: crate::LEVEL });
+    declare(&mut catalog, "PARTITIONS 8");
+    let contract =
+        Contract { zone: Some("d".into()), ..catalog.get("k").unwrap().contract.clone() };
+    assert_eq!(catalog.change(Change::Alter { name: "k".into(), contract }), Changed::Decided);
+    let astray = |it: &Catalog| it.partitions().filter(|(k, one)| it.is_astray(k, one)).count();
+    assert!(astray(&catalog) > 0);
+    rebalance(&mut catalog);
+    assert_eq!(astray(&catalog), 0);
+}
