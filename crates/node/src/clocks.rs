@@ -52,8 +52,8 @@ struct Peer {
     came: Instant,
     /// By how many microseconds it is ahead of the clock here, at least; below zero: behind it.
     ahead: i64,
-    /// What it showed by that measure when the reading came, whatever the clock here has done since.
-    showed: WallClock,
+    /// What it showed, if that was not long on its way.
+    showed: Option<WallClock>,
     /// It was within a leap of the clock here, and no nearer to what is believed in its place.
     is_near: bool,
 }
@@ -188,7 +188,7 @@ impl Clocks {
         Some(self.withheld).filter(|it| it.saturating_abs() > micros(LEAP))
     }
 
-    /// Believes a majority that is ahead of the clock here, or behind it; else that clock, if a majority shows about
+    /// Believes a majority that shows another time than the clock here; else that clock, if a majority shows about
     /// the same. Answers whether one does.
     fn confirm(&mut self, now: Now, nodes: usize) -> bool {
         let is_near = 2 * (1 + self.peers.values().filter(|peer| peer.is_near).count()) > nodes;
@@ -198,13 +198,15 @@ impl Clocks {
         is_near
     }
 
-    /// If a majority differs from the clock here in one direction, the time of the nearest of them.
+    /// The time of a majority that differs from the clock here and agrees in itself: the earliest of them. Clocks that
+    /// are wrong each in its own way outvote nobody.
     fn of_most(&self, now: Now, nodes: usize) -> Option<(WallClock, Instant)> {
-        let mut all: Vec<&Peer> = self.peers.values().collect();
-        all.sort_unstable_by_key(|peer| peer.ahead);
-        let behind = all.get(nodes / 2).filter(|peer| peer.ahead < -allowed(now));
-        let ahead = all.iter().nth_back(nodes / 2).filter(|peer| peer.ahead > allowed(now));
-        behind.or(ahead).map(|peer| (peer.showed, peer.came))
+        let others = self.peers.values().filter(|peer| peer.ahead.saturating_abs() > allowed(now));
+        let mut all: Vec<u64> =
+            others.filter_map(|peer| Some(count_on(now, (peer.showed?, peer.came)))).collect();
+        all.sort_unstable();
+        let agree = |most: &&[u64]| most[nodes / 2] - most[0] <= step(now).saturating_mul(2);
+        all.windows(nodes / 2 + 1).find(agree).map(|most| (WallClock(most[0]), now.mono))
     }
 
     /// A peer says what its clock shows. Nothing follows until it answers to what this node has said.
@@ -221,7 +223,8 @@ impl Clocks {
         });
         let from_believed = least.saturating_add(self.withheld).saturating_abs();
         let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed);
-        let showed = WallClock(self.shown(now).0.saturating_add_signed(ahead));
+        let showed =
+            round.filter(|it| micros(*it).unsigned_abs() <= step(now)).and(Some(reading.wall));
         self.peers
             .insert(from, Peer { sent: reading.sent, came: now.mono, ahead, showed, is_near });
     }

@@ -109,6 +109,7 @@ impl Node {
         self.leave(now, out);
         self.submit_freed(now, out);
         self.tend(now, out);
+        self.breathe(now);
         self.sweep(now);
         if self.stopped {
             self.fall_silent();
@@ -219,10 +220,10 @@ impl Node {
             Content::Applying { group } if is_own => self.go_on(now, group, out),
             Content::ChunkDurable { .. } | Content::Loaded { .. } | Content::Synced => {}
             Content::Publish { sharded, channel, message } => {
-                self.hear_published(now, (from, None), (sharded, channel, message), out);
+                self.hear_published((from, None), (sharded, channel, message), out);
             }
             Content::Published { number, sharded, channel, message } => {
-                self.hear_published(now, (from, Some(number)), (sharded, channel, message), out);
+                self.hear_published((from, Some(number)), (sharded, channel, message), out);
             }
             Content::Holds { version, held } => self.hear_holds(from, (version, held), out),
             Content::Nodes(register) => self.meet_nodes(now, register, out),
@@ -262,7 +263,7 @@ impl Node {
                 Timer::Retry => self.retry(now, out),
                 Timer::Rounds => {} // They begin when this turn ends.
                 Timer::Pause => self.unpause(),
-                Timer::Publish => self.publish_on(now),
+                Timer::Publish => self.publish_on(),
                 Timer::Compare => {
                     self.compare(now, out);
                     self.expire_answers(now);

@@ -31,8 +31,9 @@ const FAREWELL: Duration = Duration::from_millis(250);
 const HANDOVER: Duration = Duration::from_millis(600);
 /// A turn takes no more inputs after about so long: less than a heartbeat, many times a full batch of usual commands.
 const TURN: Duration = Duration::from_millis(20);
-/// Nor does a round write to more clients after so many bytes: the kernel copies them on this thread.
-const WRITE_BYTES: usize = 8 << 20;
+/// Nor does a round write to more clients after so many bytes: the kernel copies them on this thread. No fewer than
+/// the node tells its listeners in a turn (`node::gateway::fan_out`).
+const WRITE_BYTES: usize = 16 << 20;
 
 /// Nodes that stop together: each holds a receiver until it has drained.
 pub(crate) type Company = (watch::Sender<()>, watch::Receiver<()>);

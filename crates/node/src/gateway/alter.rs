@@ -24,9 +24,10 @@ impl Node {
     ) -> Result<(), Reply> {
         let is_forced = args.len() > 3;
         let needed = if is_forced { crate::level::DROP_WITHOUT } else { crate::level::DROP };
-        if let Some(early) = self.too_early(now, Some(needed)) {
-            return self.refresh_or(now, id, args, early, out);
-        }
+        // What kind of keyspace it is decides who must be there.
+        let Some(args) = self.when_fresh(now, id, (args, Some(needed)), out)? else {
+            return Ok(());
+        };
         let name = text(args.get(2));
         let lost = if is_forced { self.lost_nodes(now, &args)? } else { Vec::new() };
         let change = self.drop_of(now, &name, lost)?;

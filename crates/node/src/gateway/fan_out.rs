@@ -3,6 +3,9 @@
 //! After [`TURN_BYTES`] the publishers of this node wait, which slows them down. Those of other nodes cannot be, so
 //! their messages wait here instead, and not on the link in front of heartbeats. What finds no room is lost, as it
 //! would be on a link that is full.
+//!
+//! Each breath pays off one turn's worth of either. So a message that costs many is followed by as many rounds of the
+//! machine, in which that writes it: else listeners would pass for slow that were never offered a byte.
 
 use super::Gateway;
 use super::pubsub::Kind;
@@ -31,10 +34,12 @@ fn weight((_, channel, message): &Message) -> usize {
     TELLING + channel.len() + message.len()
 }
 
-/// What was told to listeners since the last breath, and what waits for the next.
+/// What was told to listeners and is not paid off, and what waits for that.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FanOut {
+    /// Of what was published here, and elsewhere.
     bytes: usize,
+    foreign: usize,
     waiting: VecDeque<ConnId>,
     /// Who was last let through.
     last: Option<ConnId>,
@@ -66,11 +71,17 @@ impl Gateway {
             });
         }
     }
+
+    fn deliver_foreign(&mut self, message: &Message) {
+        let own = core::mem::replace(&mut self.fan_out.bytes, TELLING); // Nobody may listen.
+        self.deliver(message.0, &message.1, &message.2);
+        self.fan_out.foreign += core::mem::replace(&mut self.fan_out.bytes, own);
+    }
 }
 
 impl Node {
     /// Whether the next command of a connection publishes, and has to wait for that.
-    pub(super) fn waits_to_publish(&mut self, now: Now, id: ConnId) -> bool {
+    pub(super) fn waits_to_publish(&mut self, id: ConnId) -> bool {
         let Gateway { fan_out, conns, .. } = &mut self.gateway;
         let publishes = |args: &Args| args.is(0, "publish") || args.is(0, "spublish");
         if !conns[&id].queue.front().is_some_and(publishes) {
@@ -81,45 +92,48 @@ impl Node {
             return false;
         }
         fan_out.waiting.push_back(id);
-        self.timers.no_later(Timer::Publish, now.mono + BREATH);
         true
     }
 
     /// Another node's message is told, now or in its turn.
-    pub(super) fn fan_out(&mut self, now: Now, message: Message, out: &mut Effects<Node>) {
+    pub(super) fn fan_out(&mut self, message: Message, out: &mut Effects<Node>) {
         let fan_out = &mut self.gateway.fan_out;
-        if fan_out.bytes <= TURN_BYTES && fan_out.backlog.is_empty() {
-            self.gateway.deliver(message.0, &message.1, &message.2);
+        if fan_out.foreign <= TURN_BYTES {
+            assert!(fan_out.backlog.is_empty(), "a message overtakes others");
+            self.gateway.deliver_foreign(&message);
         } else if fan_out.backlog_bytes < BACKLOG_BYTES {
             fan_out.backlog_bytes += weight(&message);
             fan_out.backlog.push_back(message);
-            self.timers.no_later(Timer::Publish, now.mono + BREATH);
         } else if !core::mem::replace(&mut fan_out.has_lost, true) {
             Node::event(out, Event::MessagesLost);
         }
     }
 
-    /// A breath is over. The backlog has a turn's worth, and so have publishers: neither keeps the other out. These go
-    /// on in their order, but who has used up the last turn comes last.
-    pub(crate) fn publish_on(&mut self, now: Now) {
+    /// A step ends. If it has told too much, by whomever, a breath follows.
+    pub(crate) fn breathe(&mut self, now: Now) {
+        if self.gateway.fan_out.bytes.max(self.gateway.fan_out.foreign) > TURN_BYTES {
+            self.timers.no_later(Timer::Publish, now.mono + BREATH);
+        }
+    }
+
+    /// It is over. Publishers go on in their order, but who has used up the last turn comes last.
+    pub(crate) fn publish_on(&mut self) {
         let gateway = &mut self.gateway;
-        gateway.fan_out.bytes = 0;
-        while gateway.fan_out.bytes <= TURN_BYTES
+        gateway.fan_out.foreign = gateway.fan_out.foreign.saturating_sub(TURN_BYTES);
+        while gateway.fan_out.foreign <= TURN_BYTES
             && let Some(message) = gateway.fan_out.backlog.pop_front()
         {
             gateway.fan_out.backlog_bytes -= weight(&message);
-            gateway.fan_out.bytes += weight(&message); // Nobody may listen.
-            gateway.deliver(message.0, &message.1, &message.2);
+            gateway.deliver_foreign(&message);
         }
         let FanOut { bytes, waiting, last, backlog, has_lost, .. } = &mut gateway.fan_out;
-        *bytes = 0;
         *has_lost &= !backlog.is_empty();
-        if !backlog.is_empty() {
-            self.timers.no_later(Timer::Publish, now.mono + BREATH);
+        *bytes = bytes.saturating_sub(TURN_BYTES);
+        if *bytes <= TURN_BYTES {
+            let (mut waiting, last) = (core::mem::take(waiting), last.take());
+            let mut seen = BTreeSet::from_iter(last);
+            waiting.retain(|id| seen.insert(*id));
+            gateway.ready.extend(waiting.into_iter().chain(last));
         }
-        let (mut waiting, last) = (core::mem::take(waiting), last.take());
-        let mut seen = BTreeSet::from_iter(last);
-        waiting.retain(|id| seen.insert(*id));
-        gateway.ready.extend(waiting.into_iter().chain(last));
     }
 }

@@ -11,7 +11,7 @@ use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Spec;
 use protocol::Effects;
-use stdx::{Bytes, Mutant, NodeId, Now};
+use stdx::{Bytes, Mutant, NodeId};
 use wire::resp::{Args, Reply, Version};
 
 /// A listener that has so many bytes to read is closed, as by Redis' usual limit.
@@ -238,14 +238,13 @@ impl Node {
     /// A peer has published. If it numbers its messages, what was overtaken on a detour is lost, and order kept.
     pub(crate) fn hear_published(
         &mut self,
-        now: Now,
         (from, number): (NodeId, Option<u64>),
         (sharded, channel, message): (bool, Bytes, Bytes),
         out: &mut Effects<Node>,
     ) {
         let any = self.config.planted.is(Mutant::PublishOutOfOrder);
         if number.is_none_or(|number| self.alive.is_published_later(from, number)) || any {
-            self.fan_out(now, (Kind::of_channel(sharded), channel, message), out);
+            self.fan_out((Kind::of_channel(sharded), channel, message), out);
         }
     }
 

@@ -128,7 +128,7 @@ impl Node {
                 conn.closing |= conn.ended;
                 break;
             }
-            if self.waits_to_publish(now, id) {
+            if self.waits_to_publish(id) {
                 break;
             }
             let conn = self.gateway.conns.get_mut(&id).expect("looked at it");

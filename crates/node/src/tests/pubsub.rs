@@ -118,8 +118,8 @@ fn pipelines_to_many_listeners_take_turns_and_keep_their_order() {
     let heard = |trio: &Trio| marks(trio, 299).join(" ");
     trio.turn();
     assert_eq!(heard(&trio), "10 11 12");
-    trio.turns(3);
-    assert_eq!(heard(&trio), "10 11 12 20 21 22 13 14 15 23 24 25");
+    trio.turns(5);
+    assert_eq!(heard(&trio), "10 11 12 20 21 13 14 22 23 15 24 25");
 
     // One whose every message uses up a turn keeps nobody out.
     trio.replies.clear();
@@ -160,7 +160,7 @@ fn a_long_message_is_held_once_for_each_protocol_and_keeps_its_place() {
     trio.commands(0, 1, &lines);
     let (mut actions, mut heard) = (VecDeque::new(), BTreeMap::<u64, Vec<u8>>::new());
     let (mut shared, mut reports) = (Vec::new(), 0);
-    for turn in 0..2 {
+    for turn in 0..4 {
         let now = Now { mono: Instant(trio.now + turn * 1_000_000), ..Now::default() };
         trio.nodes[0].0.turn(&mut || now, &mut actions);
     }
@@ -208,5 +208,19 @@ fn those_that_find_no_room_are_lost_and_that_is_said_once() {
             trio.ask(0, Request::Open { conn, address: "here".into() });
             trio.run(0, conn.0, &["SUBSCRIBE c"]); // The others were too slow.
         }
+    }
+}
+
+/// The machine writes 16 MiB in a round.
+#[test]
+fn a_message_that_costs_many_turns_is_followed_by_as_many_from_any_node() {
+    for publisher in [0, 1] {
+        let mut trio = with_listeners(100);
+        let lines = [10, 11].map(|n| format!("PUBLISH c {}-{n}", "x".repeat(800_000)));
+        trio.commands(publisher, 1, &[&lines[0], &lines[1]]);
+        trio.turns(9);
+        assert_eq!(marks(&trio, 199), ["10"]);
+        trio.turns(3);
+        assert_eq!(marks(&trio, 199), ["10", "11"]);
     }
 }

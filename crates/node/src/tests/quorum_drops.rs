@@ -33,6 +33,21 @@ fn nothing_is_dropped_behind_the_back_of_a_silent_node_unless_it_is_named() {
 }
 
 #[test]
+fn nor_by_a_node_that_has_not_heard_of_the_keyspace() {
+    let mut trio = Trio::new();
+    trio.turns(1_500);
+    trio.cut = Some(NodeId(2));
+    trio.turns(1_500);
+    assert_eq!(trio.run(0, 1, &[&format!("{DECLARE} N=3 CONFLICT lww")]), "+OK");
+    trio.cut = Some(NodeId(3));
+    trio.loses = |it| matches!(it, crate::Content::Raft { group: crate::CATALOG_GROUP, .. });
+    trio.turns(5_000);
+    assert!(trio.nodes[1].0.core().catalog().get("cart").is_none());
+    trio.loses = |_| false;
+    assert!(trio.run(1, 1, &["KEYSPACE DROP cart"]).starts_with("-ERR node 3 does not answer"));
+}
+
+#[test]
 fn a_node_that_starts_writes_nothing_to_a_keyspace_that_was_dropped_meanwhile() {
     for again in [None, Some(format!("{DECLARE} N=3 R=2 W=2 CONFLICT lww"))] {
         let mut trio = without_the_third("N=3");

@@ -354,3 +354,14 @@ fn a_time_that_stands_still_for_less_than_a_minute_is_told_of_too() {
     let leader = cluster.leader();
     assert!(cluster.ask(leader, "BLPOP queue 1").ends_with(" s ahead: it stands still"));
 }
+
+#[test]
+fn clocks_that_are_wrong_each_in_its_own_way_outvote_nobody() {
+    let mut cluster = Cluster::with_expiries();
+    for node in 2..=4 {
+        cluster.world.apply(&Fault::ClockJump(NodeId(node), DAY * node.cast_signed()));
+        cluster.pass(Duration::from_secs(10));
+    }
+    assert!(cluster.follows_its_clock(NodeId(1)));
+    cluster.shows_everywhere("$1 v");
+}
