@@ -197,11 +197,8 @@ impl Config {
         let source = Source { file, text };
         let mut read: File = toml::from_str(text)
             .map_err(|e| source.error(e.span(), e.message().trim_end().to_owned()))?;
-        let cluster = source.needed(
-            "cluster",
-            read.cluster.take(),
-            "the cluster's name, such as \"blue\"",
-        )?;
+        let name = "the cluster's name, such as \"blue\"";
+        let cluster = source.needed("cluster", read.cluster.take(), name)?;
         if cluster.get_ref().is_empty() || cluster.get_ref().len() > 64 {
             return Err(source.at(&cluster, "expected a name of 1 to 64 bytes".to_owned()));
         }

@@ -68,11 +68,7 @@ pub(crate) fn report(event: Event) {
         Event::SlowListener { client, bytes } => {
             warn!(client, bytes, "closed: it does not read what is published fast enough");
         }
-        Event::MessagesLost => {
-            warn!(
-                "messages are lost: other nodes publish faster than the listeners here can be told"
-            );
-        }
+        Event::MessagesLost => warn!("messages of other nodes are lost: too much is published"),
         Event::Damaged { keyspace, place } => {
             error!(keyspace, place, "damaged: replica not served");
         }
@@ -117,7 +113,8 @@ fn clock(ahead_ms: Option<i64>) {
     match ahead_ms {
         Some(ahead_ms) => error!(
             ahead_ms,
-            "the clock of this node is wrong: it leads nothing, and stamps no writes; see to its time service"
+            "the clock of this node is wrong: it goes by the others, and hands over what it leads; see to its \
+             time service"
         ),
         None => warn!("the clock of this node is right again"),
     }

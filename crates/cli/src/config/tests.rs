@@ -87,7 +87,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "node.toml:6: `htpp`: unknown field `htpp`, expected one of `cluster`, `node`, `dir`, \
              `client`, `peer`, `http`, `etcd`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
-             `requirepass`, `cluster-mode`, `pipeline-order`, \
+             `requirepass`, `cluster-mode`, `pipeline-order`, `hang-up`, \
              `tls`, `max-value`, `max-clients`, `busy-poll`, `scrub`, `disk-reserve`, \
              `snapshot-bytes`, `test-brake`, `found-at-once`, `transfer-rate`, `memory`, \
              `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",

@@ -425,8 +425,8 @@ impl Catalog {
         among.iter().filter(|it| zone.is_some() && self.register.zone(**it) == zone).count()
     }
 
-    /// Who should get a replica beside those on `taken`: in the zone that has the fewest, that of the leaders first; with
-    /// the most room.
+    /// Who should get a replica beside those on `taken`: in the zone that has the fewest, that of the leaders first;
+    /// with the most room.
     pub(super) fn roomiest(
         &self,
         loads: &Loads,

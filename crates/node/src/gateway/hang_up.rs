@@ -1,7 +1,8 @@
 //! Errors that close the connection instead.
 //!
-//! A lone Redis that is away says nothing, so what is written for one dials again after a closed connection and gives up
-//! after an error that it does not know. A closed connection is never untrue: its command may or may not have been done.
+//! A lone Redis that is away says nothing, so what is written for one dials again after a closed connection and gives
+//! up after an error that it does not know. A closed connection is never untrue: its command may or may not have been
+//! done.
 
 use super::{Conn, Muted};
 
