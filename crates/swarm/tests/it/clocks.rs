@@ -273,9 +273,9 @@ fn who_waits_in_vain_hears_why_and_a_wrong_clock_rewinds_nothing() {
 }
 
 impl Cluster {
-    /// A clock goes ahead by five minutes, in steps that are each followed.
-    fn creep(&mut self, node: NodeId) {
-        for _ in 0..6 {
+    /// A clock goes ahead in so many steps of 50 s, which are each followed.
+    fn creep(&mut self, node: NodeId, steps: i64) {
+        for _ in 0..steps {
             self.world.apply(&Fault::ClockJump(node, 50_000_000));
             self.pass(Duration::from_millis(100));
         }
@@ -288,36 +288,44 @@ impl Cluster {
 
 #[test]
 fn a_node_that_is_known_to_be_wrong_goes_by_the_others_though_it_has_to_lead() {
+    [1, 6].into_iter().for_each(goes_by_the_others);
+}
+
+fn goes_by_the_others(steps: i64) {
     let mut cluster = Cluster::with_expiries();
     let wrong = Vec::from_iter(cluster.world.ids()).into_iter().find(|it| *it != cluster.leader());
     let wrong = wrong.unwrap();
     assert_eq!(cluster.ask(wrong, "KEYSPACE CREATE one REPLICATION raft N=1"), "+OK");
-    cluster.creep(wrong);
+    cluster.creep(wrong, steps);
     cluster.pass(Duration::from_secs(10));
-    for line in ["SET one:lock a NX EX 200", "SET last:k v EX 200", "SET k v EX 200"] {
+    for line in ["SET one:lock a NX EX 40", "SET last:k v EX 40", "SET k v EX 40"] {
         assert_eq!(cluster.ask(cluster.leader(), line), "+OK");
     }
     cluster.ask(wrong, &format!("KEYSPACE MOVE one TO {wrong}"));
     cluster.pass(Duration::from_secs(10));
     assert!(cluster.ask(wrong, "KEYSPACE SHOW one").contains(&format!("leader $1 {wrong}")));
     cluster.shows_everywhere("$1 v");
-    assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 200"), "$-1");
-    cluster.pass(Duration::from_secs(200));
-    assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 200"), "+OK");
+    assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 40"), "$-1");
+    cluster.pass(Duration::from_secs(40));
+    assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 40"), "+OK");
 }
 
 #[test]
 fn that_witnesses_fall_silent_acquits_no_clock_but_to_be_set_right_does() {
+    [1, 6].into_iter().for_each(stays_wrong);
+}
+
+fn stays_wrong(steps: i64) {
     let mut cluster = Cluster::with_expiries();
     let wrong = NodeId(1);
-    cluster.creep(wrong);
+    cluster.creep(wrong, steps);
     cluster.pass(Duration::from_secs(10));
     assert!(cluster.knows_itself_wrong(wrong));
     [2, 3].map(NodeId).into_iter().for_each(|node| cluster.world.crash(node));
     cluster.pass(Duration::from_secs(30));
     assert!(cluster.knows_itself_wrong(wrong) && !cluster.follows_its_clock(wrong));
     [4, 5].map(NodeId).into_iter().for_each(|node| cluster.world.crash(node));
-    cluster.world.apply(&Fault::ClockJump(wrong, -300_000_000));
+    cluster.world.apply(&Fault::ClockJump(wrong, -50_000_000 * steps));
     cluster.pass(Duration::from_secs(5));
     assert!(!cluster.knows_itself_wrong(wrong) && cluster.follows_its_clock(wrong));
 }
