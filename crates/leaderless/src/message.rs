@@ -51,6 +51,8 @@ pub enum Message {
         key: Bytes,
         /// See [`Request::Read`].
         alone: bool,
+        /// The answer leaves values out ([`crate::outline`]): they are about to be deleted.
+        outline: bool,
     },
     /// The answer. All of it is durable where it comes from; if the key was read alone, all that bears on it.
     Answer {
@@ -210,8 +212,9 @@ impl Message {
     }
 }
 wire_enum!(Message, version 1 {
-    16 => Read { ticket, key, alone } if *alone,
-    1 => Read { ticket, key, alone: absent },
+    19 => Read { ticket, key, alone, outline } if *outline,
+    16 => Read { ticket, key, alone, outline: absent } if *alone,
+    1 => Read { ticket, key, alone: absent, outline: absent },
     2 => Answer { ticket, known, ages },
     17 => Store { ticket, key, known, owed, is_new } if *is_new,
     3 => Store { ticket, key, known, owed, is_new: absent },

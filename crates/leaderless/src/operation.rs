@@ -76,6 +76,11 @@ impl Then {
         }
     }
 
+    /// Whether it replaces all that so many say: only a deletion without a context asks more than one (`write`).
+    pub(crate) fn needs_no_values(&self, need: usize) -> bool {
+        matches!(self, Then::Write(_)) && need > 1
+    }
+
     /// What they must have seen together.
     pub(crate) fn floor(&self) -> Dots {
         match self {

@@ -30,6 +30,11 @@ impl Leaderless {
         Ok(())
     }
 
+    /// Whether all replicas understand a question for an outline.
+    pub fn set_outlines(&mut self, outlines: bool) {
+        self.outlines = outlines;
+    }
+
     /// Asks replicas for what they know of a key.
     pub(crate) fn gather(
         &mut self,
@@ -73,12 +78,13 @@ impl Leaderless {
         chosen.iter().for_each(|id| _ = operation.asked.insert(*id));
         let place = operation.place.clone();
         let alone = matches!(then, Then::Answer { alone: true, .. });
+        let outline = self.outlines && then.needs_no_values(*need);
         for id in chosen {
             if id == self.config.id {
-                self.answer(now, id, (ticket, &place, alone), out);
+                self.answer(now, id, (ticket, &place, (alone, outline)), out);
             } else {
                 // Early: a question promises nothing.
-                out.send_early(id, Message::Read { ticket, key: place.1.clone(), alone });
+                out.send_early(id, Message::Read { ticket, key: place.1.clone(), alone, outline });
             }
         }
     }
@@ -100,7 +106,7 @@ impl Leaderless {
         &mut self,
         now: Now,
         from: NodeId,
-        (ticket, key, alone): (u64, &Bytes, bool),
+        (ticket, key, how): (u64, &Bytes, (bool, bool)),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
         // Who takes it for an owner still would count what it has forgotten, or missed since, as an owner's word.
@@ -108,7 +114,7 @@ impl Leaderless {
         if !stands_in && !self.config.owns() {
             return Err(Ignored::NotAnOwner);
         }
-        self.answer(now, from, (ticket, &place(key), alone), out);
+        self.answer(now, from, (ticket, &place(key), how), out);
         Ok(())
     }
 
@@ -138,13 +144,14 @@ impl Leaderless {
         &mut self,
         now: Now,
         to: NodeId,
-        (ticket, place, alone): (u64, &Place, bool),
+        (ticket, place, (alone, outline)): (u64, &Place, (bool, bool)),
         out: &mut Effects<Leaderless>,
     ) {
         assert!(self.log.end() <= out.reached(), "a record that was not persisted");
         let is_durable =
             self.log.end() <= out.durable() || alone && self.records_end(place) <= out.durable();
         let known = self.known_for((to, ticket), place);
+        let known = if outline { crate::outline(&known) } else { known };
         let answer = Message::Answer { ticket, known, ages: self.ages(now) };
         if is_durable || self.config.planted.is(Mutant::AnswerBeforeSync) {
             // Early: a crash takes nothing away that it rests on.
@@ -185,6 +192,7 @@ impl Leaderless {
         let mut all = self.hints.known(&place);
         heard.values().for_each(|known| all.merge(known));
         assert!(heard.len() >= need, "too few have answered");
+        let lacks_values = then.needs_no_values(need);
         match then {
             Then::Answer { answers, .. } => {
                 assert!(!heard.is_empty(), "an answer that rests on nobody");
@@ -192,7 +200,12 @@ impl Leaderless {
                 self.repair_and_answer(now, (context, place, answers), (&heard, all, age), out);
             }
             Then::Write(wish) => {
-                self.repair(now, (&place, 0), (&heard, &all), out);
+                if lacks_values {
+                    // Whatever was answered: none of them must be carried along as a sibling.
+                    all.standing.keys().for_each(|dot| all.seen.insert(*dot));
+                } else {
+                    self.repair(now, (&place, 0), (&heard, &all), out);
+                }
                 // What hints have met is in pieces while they go home, and adds nothing to the hint of this key.
                 let spare = self.config.spare_ranges;
                 all.merge(&self.table.whole(&place, spare, &Dots::default()));

@@ -51,6 +51,8 @@ pub struct Leaderless {
     pub(crate) guests: NodeSet,
     pub(crate) stamp: Hybrid,
     pub(crate) trusts_clock: bool,
+    /// Whether it asks for outlines where those will do.
+    pub(crate) outlines: bool,
     /// Whether it raises fences, and those that were raised here.
     pub(crate) fences: bool,
     pub(crate) fenced: Dots,
@@ -127,6 +129,7 @@ impl Leaderless {
             guests: NodeSet::new(),
             stamp: Hybrid::new(config.id),
             trusts_clock: true,
+            outlines: true,
             fences: true,
             fenced: Dots::default(),
             counter: Counter::default(),

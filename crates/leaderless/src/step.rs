@@ -106,8 +106,8 @@ impl Leaderless {
             self.patience.answered(now.mono, from, ticket);
         }
         match message {
-            Message::Read { ticket, key, alone } => {
-                self.on_asked(now, from, (ticket, &key, alone), out)
+            Message::Read { ticket, key, alone, outline } => {
+                self.on_asked(now, from, (ticket, &key, (alone, outline)), out)
             }
             Message::Answer { ticket, known, ages } => {
                 self.on_answer(now, from, (ticket, known, ages), out)

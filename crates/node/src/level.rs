@@ -46,7 +46,8 @@
 //! | 26 | on a crowded node, groups stay quiet while they are read |
 //! | 27 | entries of the eighth edition |
 //! | 28 | entries of the ninth |
-//! | 29 | entries of the tenth; more replicas than zones are spread evenly over those |
+//! | 29 | entries of the tenth; more replicas than zones are spread evenly over those; |
+//! | | over quorums, deletions ask for outlines |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -221,6 +222,8 @@ pub(crate) const CREATE_WITHOUT: u16 = 23;
 pub(crate) const NAMES_DROP: u16 = 24;
 /// And a time that goes back.
 pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
+/// And deletions over quorums that fetch no values.
+pub(crate) const OUTLINES: u16 = 29;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.

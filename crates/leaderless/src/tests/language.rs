@@ -134,6 +134,7 @@ impl Language for Words {
 
     fn message(&self, message: &Message) -> String {
         match message {
+            Message::Read { key, outline: true, .. } => format!("Read {} in outline", text(key)),
             Message::Read { key, .. } => format!("Read {}", text(key)),
             Message::Answer { known: all, .. } => format!("Answer {}", known(all)),
             Message::Store { key, known: all, owed, .. } => {

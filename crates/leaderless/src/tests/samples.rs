@@ -23,7 +23,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
     known.merge(&Known::write(dot(2, ticket + 6), tombstone, &clock));
     let part = Part { depth: 1, prefix: 200 };
     let messages = vec![
-        Message::Read { ticket, key: key.clone(), alone: false },
+        Message::Read { ticket, key: key.clone(), alone: false, outline: false },
         Message::Answer {
             ticket,
             known: known.clone(),
@@ -85,12 +85,19 @@ fn bytes_are_pinned() {
     made.push(line(&Message::List { ticket, first: 5, most: 10 }));
     let (clock, keys) = (Dots::default(), vec![(b"cart:7".as_slice().into(), Known::default())]);
     made.push(line(&Message::Listed { ticket, last: 1 << 50, clock, keys }));
-    made.push(line(&Message::Read { ticket, key: b"cart:7".as_slice().into(), alone: true }));
+    made.push(line(&Message::Read {
+        ticket,
+        key: b"cart:7".as_slice().into(),
+        alone: true,
+        outline: false,
+    }));
     let settled: Dots = [Dot { node: NodeId(1), count: 1 }].into_iter().collect();
     made.push(line(&Record::Clock { seen: Dots::default(), given: 9, fenced: settled.clone() }));
     let fence = Some(crate::Fence { settled, members: 7 });
     made.push(line(&Message::Owing { ticket, stamp: Hybrid::default(), fence }));
     let (key, known) = (b"cart:7".as_slice().into(), Known::default());
     made.push(line(&Message::Store { ticket, key, known, owed: None, is_new: true }));
+    let key = b"cart:7".as_slice().into();
+    made.push(line(&Message::Read { ticket, key, alone: false, outline: true }));
     golden::check(&made);
 }

@@ -142,7 +142,9 @@ fn nonsense(prng: &mut Prng) -> Message {
     let known = Known { standing: clock::ByDot::one(dot, version), seen: clock.clone() };
     let (part, settled) = (Part { depth: some, prefix: some }, some);
     match prng.below(11) {
-        0 => Message::Read { ticket, key, alone: ticket.is_multiple_of(2) },
+        0 => {
+            Message::Read { ticket, key, alone: ticket.is_multiple_of(2), outline: ticket % 3 == 1 }
+        }
         1 => Message::Answer {
             ticket,
             known,
@@ -235,7 +237,8 @@ fn who_owns_nothing_vouches_for_no_age() {
     let config =
         Config { staleness, sloppy: false, ..Config::new(NodeId(1), ids(2, 4), ids(1, 1)) };
     let mut core = Leaderless::recover(config, Now::default(), Prng::new(1), std::iter::empty());
-    let message = Message::Read { ticket: 1, key: b"k".as_slice().into(), alone: false };
+    let message =
+        Message::Read { ticket: 1, key: b"k".as_slice().into(), alone: false, outline: false };
     let mut effects = Effects::new(Position(0));
     core.step(Now::default(), Input::Message { from: NodeId(2), message }, &mut effects);
     let said = effects.drain();

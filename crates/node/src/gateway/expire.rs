@@ -226,7 +226,8 @@ impl Node {
         let name = if group == crate::catalog::CATALOG_GROUP {
             "catalog"
         } else {
-            self.catalog().partition(group).map_or("?", |partition| &partition.name)
+            let served = self.quorums.members.get(&group).map(|it| &it.info.keyspace.name);
+            self.catalog().partition(group).map(|it| &it.name).or(served).map_or("?", |name| name)
         };
         if self.quorums.holds(group) && self.awaits_news(now) {
             return format!(

@@ -8,6 +8,8 @@ use super::{Conn, Muted};
 
 /// What a client that waits for an element hears of a node that stops.
 pub(super) const STOPPING: &str = "UNBLOCKED this node is stopping: nothing was taken; ask another";
+/// More than their first words, which scripts use for errors of their own: such a one would be sent again, and again.
+const UNAVAILABLE: [&str; 3] = ["CLUSTERDOWN ", "UNKNOWN outcome", "TRYAGAIN keys"];
 
 /// When a client is hung up on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,7 +19,7 @@ pub enum HangUp {
     Never,
     /// If it waits for an element at a node that stops.
     Stopping,
-    /// Also in place of `CLUSTERDOWN`, `TRYAGAIN` and `UNKNOWN`.
+    /// Also in place of `CLUSTERDOWN`, `UNKNOWN outcome`, and `TRYAGAIN` for a keyspace that changes.
     Unavailable,
 }
 
@@ -28,9 +30,11 @@ impl Conn {
         // Operators and the gateway for etcd know these errors, and have no other way to hear why.
         let knows =
             ["atoll", "etcd", "keyspace", "node"].iter().any(|it| self.last.starts_with(it));
-        let from = match error.split(' ').next() {
-            _ if error == STOPPING => HangUp::Stopping,
-            Some("CLUSTERDOWN" | "TRYAGAIN" | "UNKNOWN") if !knows => HangUp::Unavailable,
+        let from = match error {
+            STOPPING => HangUp::Stopping,
+            _ if !knows && UNAVAILABLE.iter().any(|it| error.starts_with(it)) => {
+                HangUp::Unavailable
+            }
             _ => return,
         };
         if self.hang_up >= from {

@@ -83,6 +83,7 @@ impl Node {
             }
             "memory" => {
                 row("used_memory", &self.used);
+                row("used_memory_human", &format!("{:.2}M", self.used as f64 / f64::from(1 << 20)));
                 row("maxmemory", &self.config.tables.memory);
                 row("maxmemory_policy", &"noeviction");
                 row("number_of_cached_scripts", &self.gateway.scripts.len());

@@ -186,6 +186,7 @@ impl Step<'_> {
             (Core::Versions(core), Word::Versions(input)) => {
                 core.trust_clock(self.trusts_clock);
                 core.set_fences(self.level >= crate::level::FENCED_GAPS);
+                core.set_outlines(self.level >= crate::level::OUTLINES);
                 self.step(core, input, &mut effects.versions.0, out)
             }
             (Core::Registers(core), Word::Registers(input)) => {

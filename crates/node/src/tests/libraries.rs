@@ -76,6 +76,16 @@ fn a_client_is_shown_the_number_of_its_database() {
 }
 
 #[test]
+fn errors_of_a_script_close_no_connection() {
+    let mut trio = ready(&ClientsConfig { hang_up: HangUp::Unavailable, ..Default::default() });
+    for error in ["UNKNOWN job", "TRYAGAIN later"] {
+        let words = ["EVAL", "return {err=ARGV[1]}", "0", error];
+        let said = trio.run_all(0, ConnId(1), vec![words.map(str::as_bytes).into_iter().collect()]);
+        assert_eq!(said, format!("-{error}"));
+    }
+}
+
+#[test]
 fn errors_of_a_node_that_stops_or_is_cut_off_close_the_connection_if_that_is_wanted() {
     for hang_up in [HangUp::Never, HangUp::Stopping, HangUp::Unavailable] {
         for (drains, from) in [(true, HangUp::Stopping), (false, HangUp::Unavailable)] {
