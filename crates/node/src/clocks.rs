@@ -6,7 +6,8 @@
 //!
 //! A clock may be off by `Now::wall_error`, so two that are right differ by twice that at most. Whoever differs by more
 //! from a majority of the cluster is wrong itself. Until that is over, it
-//! - goes by the time of that majority, also once it has fallen silent: an election may choose this node all the same;
+//! - goes by the time of that majority if it has one, also once it has fallen silent: an election may choose this node
+//!   all the same;
 //! - leads nothing that another can lead (`leaders`): leases, the time stamps of a log and what expires by them rest on
 //!   the leader's clock;
 //! - coordinates no write where the latest wins (`quorum`): its stamps would beat all others, or none;
@@ -205,8 +206,14 @@ impl Clocks {
         let mut all: Vec<u64> =
             others.filter_map(|peer| Some(count_on(now, (peer.showed?, peer.came)))).collect();
         all.sort_unstable();
-        let agree = |most: &&[u64]| most[nodes / 2] - most[0] <= step(now).saturating_mul(2);
-        all.windows(nodes / 2 + 1).find(agree).map(|most| (WallClock(most[0]), now.mono))
+        let own = self.shown(now).0;
+        let agree = |most: &&[u64]| {
+            let (first, last) = (most[0], most[nodes / 2]);
+            last - first <= step(now).saturating_mul(2) && !(first..last).contains(&own)
+        };
+        // Of fewer the others are no majority, though one that was only invited may speak.
+        let most = all.windows(nodes / 2 + 1).find(agree).filter(|_| nodes > 2)?;
+        Some((WallClock(most[0]), now.mono))
     }
 
     /// A peer says what its clock shows. Nothing follows until it answers to what this node has said.

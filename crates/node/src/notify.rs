@@ -75,8 +75,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         for args in &heard.published {
-            let spec = data::lookup(args.name()).expect("a script has called it");
-            self.publish(spec, args, out);
+            self.tell_all(args.is(0, "spublish"), &args.get(1).into(), &args.get(2).into(), out);
         }
         if heard.events.is_empty() {
             return;

@@ -37,7 +37,10 @@ fn weight((_, channel, message): &Message) -> usize {
 /// What was told to listeners and is not paid off, and what waits for that.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FanOut {
-    /// Of what was published here, and elsewhere.
+    /// What the last message has cost.
+    cost: usize,
+    /// Of what clients have published here, and of other nodes' messages. Notifications and scripts owe nothing: they
+    /// cannot be held back, and would keep publishers out for good.
     bytes: usize,
     foreign: usize,
     waiting: VecDeque<ConnId>,
@@ -50,11 +53,23 @@ pub(crate) struct FanOut {
     has_lost: bool,
 }
 
+impl FanOut {
+    /// A message is about to be told. That nobody listens is not found out for nothing.
+    pub(super) fn begin(&mut self) {
+        self.cost = TELLING;
+    }
+
+    /// It was a client's of this node.
+    pub(super) fn charge(&mut self) {
+        self.bytes += self.cost;
+    }
+}
+
 impl Gateway {
     /// Pushes the same to each.
     pub(super) fn tell_each(&mut self, to: &BTreeSet<ConnId>, items: &[Reply]) {
         let bytes: usize = items.iter().map(Reply::weight).sum();
-        self.fan_out.bytes += to.len() * (TELLING + bytes);
+        self.fan_out.cost += to.difference(&self.lagging).count() * (TELLING + bytes);
         if bytes < LONG || to.len() == 1 {
             return to.iter().for_each(|id| self.notify(*id, |conn| conn.push(items)));
         }
@@ -73,9 +88,8 @@ impl Gateway {
     }
 
     fn deliver_foreign(&mut self, message: &Message) {
-        let own = core::mem::replace(&mut self.fan_out.bytes, TELLING); // Nobody may listen.
         self.deliver(message.0, &message.1, &message.2);
-        self.fan_out.foreign += core::mem::replace(&mut self.fan_out.bytes, own);
+        self.fan_out.foreign += self.fan_out.cost;
     }
 }
 
@@ -109,7 +123,7 @@ impl Node {
         }
     }
 
-    /// A step ends. If it has told too much, by whomever, a breath follows.
+    /// A step ends. If too much is owed, a breath follows.
     pub(crate) fn breathe(&mut self, now: Now) {
         if self.gateway.fan_out.bytes.max(self.gateway.fan_out.foreign) > TURN_BYTES {
             self.timers.no_later(Timer::Publish, now.mono + BREATH);

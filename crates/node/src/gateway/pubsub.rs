@@ -141,6 +141,7 @@ impl Gateway {
 
     /// Tells the listeners at this node, and answers how many there are.
     pub(super) fn deliver(&mut self, kind: Kind, channel: &Bytes, message: &Bytes) -> usize {
+        self.fan_out.begin();
         let listeners = core::mem::take(&mut self.listeners);
         let mut count = 0;
         let mut tell = |to: &BTreeSet<ConnId>, items: &[Reply]| {
@@ -209,7 +210,9 @@ impl Node {
     pub(crate) fn publish(&mut self, spec: &Spec, args: &Args, out: &mut Effects<Node>) -> Reply {
         let sharded = Kind::of(spec) == Kind::Shard;
         let (channel, message) = (Bytes::from(args.get(1)), Bytes::from(args.get(2)));
-        Reply::int(self.tell_all(sharded, &channel, &message, out))
+        let count = self.tell_all(sharded, &channel, &message, out);
+        self.gateway.fan_out.charge();
+        Reply::int(count)
     }
 
     /// Tells every listener of the cluster; how many there are at this node.

@@ -224,3 +224,14 @@ fn a_message_that_costs_many_turns_is_followed_by_as_many_from_any_node() {
         assert_eq!(marks(&trio, 199), ["10", "11"]);
     }
 }
+
+#[test]
+fn what_scripts_publish_keeps_no_publisher_waiting() {
+    let mut trio = with_listeners(100);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    let script = "EVAL redis.call('publish','c',string.rep('x',800000)) 0";
+    assert_eq!(trio.run(0, 1, &[script]), "$-1");
+    trio.commands(0, 1, &["PUBLISH c -10"]);
+    trio.turn();
+    assert_eq!(marks(&trio, 199), ["10"]);
+}
