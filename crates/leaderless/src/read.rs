@@ -200,7 +200,7 @@ impl Leaderless {
                 self.repair_and_answer(now, (context, place, answers), (&heard, all, age), out);
             }
             Then::Write(wish) => {
-                if lacks_values {
+                if lacks_values && !self.config.planted.is(Mutant::RepairFromOutline) {
                     // Whatever was answered: none of them must be carried along as a sibling.
                     all.standing.keys().for_each(|dot| all.seen.insert(*dot));
                 } else {

@@ -58,7 +58,8 @@ impl Leaderless {
         let floor = wish.floor();
         let known = self.table.whole(&place, self.config.spare_ranges, &floor);
         let may_be_void = wish.value.is_none() && wish.saw.is_none() && !self.config.latest_wins;
-        let need = if may_be_void { wish.acks.clamp(1, self.config.owners.len()) } else { 1 };
+        let asks = may_be_void && !self.config.planted.is(Mutant::DeleteUnasked);
+        let need = if asks { wish.acks.clamp(1, self.config.owners.len()) } else { 1 };
         if need == 1 && self.is_owner() && known.seen.covers(&floor) {
             self.write(now, (context, place), wish, &known, out);
         } else {

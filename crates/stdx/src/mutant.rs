@@ -225,6 +225,10 @@ pub enum Mutant {
     CloseDespiteHints,
     /// leaderless: a tombstone is dropped although not all owners have seen it.
     BuryEarly,
+    /// leaderless: an owner deletes what it knows, and asks nobody.
+    DeleteUnasked,
+    /// leaderless: replicas are repaired from answers that leave values out.
+    RepairFromOutline,
     /// leaderless: one that was an owner is let go whatever it knows.
     LeaveUnheard,
     /// leaderless: a read is answered by replicas that are behind its session.

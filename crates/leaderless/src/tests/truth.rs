@@ -67,8 +67,11 @@ impl Truth {
     }
 
     pub(super) fn acked(&mut self, now: Duration, number: u64, output: &Output) {
-        let Output::Written { dot, .. } = output else { return };
+        let Output::Written { dot, seen, .. } = output else { return };
         let write = self.writes.get_mut(&number).expect("it was asked for");
+        // At once: the next write without a context would hide that it was void.
+        let missed = write.replaces.iter().find(|it| write.deletes && !seen.contains(**it));
+        assert!(missed.is_none(), "a deletion misses {missed:?}: {write:?}");
         (write.acked, write.lasts, write.acked_at) = (true, true, now);
         assert_eq!(
             write.dot.map(|(dot, _)| dot),
@@ -103,6 +106,8 @@ impl Truth {
 
     /// What a reader got contradicts none of `floor`.
     pub(super) fn meets(&self, known: &Known, floor: &[Wrote]) {
+        let is_emptied = |it: &crate::Version| it.value.as_ref().is_some_and(|it| it.is_empty());
+        assert!(!known.standing.values().any(is_emptied), "nobody wrote nothing: {known:?}");
         for write in floor {
             let (dot, _) = write.dot.expect("it was acknowledged");
             let gone =

@@ -667,7 +667,9 @@ fn equal_seeds_give_equal_runs() {
     assert_ne!(digest(7), digest(8));
 }
 
-pub(super) const MUTANTS: [Mutant; 13] = [
+pub(super) const MUTANTS: [Mutant; 15] = [
+    Mutant::DeleteUnasked,
+    Mutant::RepairFromOutline,
     Mutant::AnswerBeforeRepair,
     Mutant::HintReplacesHint,
     Mutant::IgnoreAge,

@@ -33,6 +33,7 @@ impl Node {
         let served = served.filter(|it| is_leaderless(it.contract.replication));
         // Before that level nobody could give the word.
         if let Some(keyspace) = served.filter(|_| self.level >= crate::level::DROP_WITHOUT.0) {
+            // One that is leaving counts too: it serves its clients until it is gone.
             let others = self.started().filter(|node| *node != self.identity.node);
             let silent: Vec<NodeId> = others.filter(|node| !self.answers(now, *node)).collect();
             if let Some(node) = silent.iter().find(|node| !lost.contains(node)) {

@@ -290,3 +290,17 @@ fn a_lost_node_is_taken_out_if_its_keyspaces_can_do_without_it_by_their_own_rule
         assert_eq!(trio.nodes[0].0.core().movable(now, lost).is_err(), refused, "{declare}");
     }
 }
+
+/// An older node could not read that question, and would close its link.
+#[test]
+fn a_deletion_asks_for_an_outline_only_once_all_nodes_know_that() {
+    use leaderless::Message::Read;
+    for (level, said) in [(28, ":1"), (29, "-CLUSTERDOWN")] {
+        let mut trio = Trio::with(1 << 20, |n| Config { level, ..config(n) });
+        trio.turns(1_500);
+        assert_eq!(trio.run(0, 1, &[&format!("{DECLARE} N=3 CONFLICT siblings")]), "+OK");
+        assert_eq!(trio.run(0, 1, &["SET cart:1 x"]), "+OK");
+        trio.loses = |it| matches!(it, Content::Quorum { message: Read { outline: true, .. }, .. });
+        assert!(trio.run(0, 1, &["DEL cart:1"]).starts_with(said), "{level}");
+    }
+}
