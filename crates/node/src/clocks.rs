@@ -14,9 +14,9 @@
 //! - says so in its log, in INFO and in `/metrics`; and NODE LIST says so of it, at every node that sees it.
 //!
 //! That takes seconds, and one entry is enough: ahead, it expires every key and stamps a log with a time that only an
-//! operator undoes; behind, it sets an expiry that has passed for the next leader. So a clock that [leaps](LEAP)
-//! ahead or [steps](step) back is not followed until a majority shows the same: meanwhile the node counts on from where
-//! it was ([`Clocks::steady`]). A step ahead is followed: that is how a machine goes on that was paused.
+//! operator undoes; behind, it sets an expiry that has passed for the next leader. So a clock that [steps](step)
+//! is not followed until a majority shows the same: meanwhile the node counts on from where it was
+//! ([`Clocks::steady`]). After a step ahead it does not vouch for that either: its machine may have been paused.
 //!
 //! One that has just started has nothing to count on from. Nodes tell each other the time when they meet, which is
 //! before they elect; a leader whom those contradict stamps its log by theirs ([`Clocks::for_log`]), and a coordinator
@@ -55,7 +55,7 @@ struct Peer {
     ahead: i64,
     /// What it showed, if that was not long on its way.
     showed: Option<WallClock>,
-    /// It was within a leap of the clock here, and no nearer to what is believed in its place.
+    /// It may have been within a step of the clock here, and no nearer to what is believed in its place.
     is_near: bool,
 }
 
@@ -113,11 +113,7 @@ impl Clocks {
         }
         let expected = self.believed.map_or(now.wall.0, count_on);
         self.withheld = now.wall.0.wrapping_sub(expected).cast_signed();
-        let followed = match self.off {
-            Some(_) => step(now).min(leap),
-            None if self.withheld < 0 => most,
-            None => leap,
-        };
+        let followed = if self.off.is_some() { step(now).min(leap) } else { most };
         if self.withheld.unsigned_abs() > followed {
             return Now { wall: WallClock(expected), ..now };
         }
@@ -169,14 +165,18 @@ impl Clocks {
         self.off.or(self.leapt()).or_else(|| self.contradicted(now))
     }
 
-    /// By how much it is ahead of another, while it is unconfirmed and half of all that are known differ by a leap.
+    /// By how much it is ahead of another, while it is unconfirmed and most of those that are known differ: by a step
+    /// if that was measured, else by a leap, since a greeting may have been long on its way.
     fn contradicted(&self, now: Now) -> Option<i64> {
         if self.is_confirmed {
             return None;
         }
-        let ahead = |told| now.wall.0.wrapping_sub(count_on(now, told)).cast_signed();
-        let all = self.told.values().copied().map(ahead);
-        let far: Vec<i64> = all.filter(|it| it.saturating_abs() > micros(LEAP)).collect();
+        let differs = |(node, told): (&NodeId, &(WallClock, Instant))| {
+            let ahead = now.wall.0.wrapping_sub(count_on(now, *told)).cast_signed();
+            let measured = self.peers.get(node).map_or(0, |peer| peer.ahead.unsigned_abs());
+            (measured > step(now) || ahead.saturating_abs() > micros(LEAP)).then_some(ahead)
+        };
+        let far: Vec<i64> = self.told.iter().filter_map(differs).collect();
         far.first().copied().filter(|_| 2 * far.len() > self.told.len())
     }
 
@@ -185,8 +185,9 @@ impl Clocks {
         self.is_confirmed && self.off.is_none()
     }
 
+    /// A jump that is not followed, and after which the time that was counted on may be wrong as well.
     fn leapt(&self) -> Option<i64> {
-        Some(self.withheld).filter(|it| it.saturating_abs() > micros(LEAP))
+        Some(self.withheld).filter(|it| !(-micros(LEAP)..=0).contains(it))
     }
 
     /// Believes a majority that shows another time than the clock here; else that clock, if a majority shows about
@@ -229,7 +230,8 @@ impl Clocks {
             if least > 0 { least } else { most.min(0) }
         });
         let from_believed = least.saturating_add(self.withheld).saturating_abs();
-        let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed);
+        let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed)
+            && round.map_or(least, |_| ahead).unsigned_abs() <= step(now);
         let showed =
             round.filter(|it| micros(*it).unsigned_abs() <= step(now)).and(Some(reading.wall));
         self.peers
@@ -262,7 +264,9 @@ impl Clocks {
 impl Node {
     /// See [`Clocks::steady`]. Nobody tells the time to a node that is alone, or among those of release 0.1.
     pub(crate) fn steady(&mut self, now: Now) -> Now {
-        if self.level == 0 && !self.clocks.is_confirmed || self.cluster.nodes.len() == 1 {
+        let is_untold =
+            self.level == 0 && !self.clocks.is_confirmed || self.cluster.nodes.len() == 1;
+        if is_untold || self.config.planted.is(Mutant::TrustClock) {
             self.clocks.believed = None;
         }
         self.clocks.is_confirmed |= self.cluster.nodes.len() == 1;

@@ -7,7 +7,8 @@ use stdx::{Duration, Mutant, NodeId, Now, Planted};
 impl Cluster {
     fn leader(&self) -> NodeId {
         let leads = |node: &NodeId| {
-            let status = self.world.core(*node).expect("nobody crashes").status(Now::default());
+            let Some(core) = self.world.core(*node) else { return false };
+            let status = core.status(Now::default());
             status.replicas.iter().any(|replica| replica.leading && replica.keyspace == "default")
         };
         self.world.ids().find(leads).expect("somebody leads")
@@ -147,7 +148,7 @@ fn a_clock_that_creeps_ahead_frees_no_value_over_quorums() {
     // One after the other: a single sound copy would hide it.
     for node in Vec::from_iter(cluster.world.ids()) {
         for _ in 0..15 {
-            cluster.world.apply(&Fault::ClockJump(node, 50_000_000));
+            cluster.creep(node, 1);
             cluster.pass(Duration::from_secs(3));
         }
         cluster.world.apply(&Fault::ClockJump(node, -15 * 50_000_000));
@@ -273,11 +274,11 @@ fn who_waits_in_vain_hears_why_and_a_wrong_clock_rewinds_nothing() {
 }
 
 impl Cluster {
-    /// A clock goes ahead in so many steps of 50 s, which are each followed.
+    /// A clock goes ahead by so many times 50 s, in steps so short that each is followed.
     fn creep(&mut self, node: NodeId, steps: i64) {
-        for _ in 0..steps {
-            self.world.apply(&Fault::ClockJump(node, 50_000_000));
-            self.pass(Duration::from_millis(100));
+        for _ in 0..steps * 125 {
+            self.world.apply(&Fault::ClockJump(node, 400_000));
+            self.ask(node, "PING");
         }
     }
 
@@ -372,4 +373,45 @@ fn clocks_that_are_wrong_each_in_its_own_way_outvote_nobody() {
     }
     assert!(cluster.follows_its_clock(NodeId(1)));
     cluster.shows_everywhere("$1 v");
+}
+
+#[test]
+fn a_short_step_ahead_frees_no_lock_and_wins_no_write() {
+    for down in [0, 2] {
+        let mut cluster = Cluster::with_expiries();
+        let wrong = cluster.leader();
+        assert_eq!(cluster.ask(wrong, "KEYSPACE CREATE one REPLICATION raft N=1"), "+OK");
+        cluster.ask(wrong, &format!("KEYSPACE MOVE one TO {wrong}"));
+        cluster.pass(Duration::from_secs(10));
+        [4, 5].map(NodeId).into_iter().take(down).for_each(|node| cluster.world.crash(node));
+        cluster.pass(Duration::from_secs(10));
+        assert_eq!(cluster.ask(wrong, "SET one:lock a NX EX 30"), "+OK");
+        cluster.world.apply(&Fault::ClockJump(wrong, 50_000_000));
+        for _ in 0..4 {
+            assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 30"), "$-1", "{down} down");
+            assert!(cluster.ask(wrong, "SET last:k w").starts_with("-CLUSTERDOWN the clock"));
+            cluster.pass(Duration::from_secs(5));
+        }
+        assert!(cluster.knows_itself_wrong(wrong));
+        cluster.pass(Duration::from_secs(11));
+        assert_eq!(cluster.ask(wrong, "SET one:lock b NX EX 30"), "+OK", "{down} down");
+    }
+}
+
+/// Two of five contradict it, which is no majority; but none confirms it either.
+#[test]
+fn a_clock_that_starts_some_seconds_off_is_confirmed_by_nobody() {
+    for by in [20_000_000, -20_000_000] {
+        let mut cluster = Cluster::with_expiries();
+        let wrong = cluster.leader();
+        [NodeId(4), NodeId(5), wrong].into_iter().for_each(|node| cluster.world.crash(node));
+        cluster.world.apply(&Fault::ClockJump(wrong, by));
+        cluster.world.restart(wrong);
+        cluster.pass(Duration::from_secs(10));
+        assert!(cluster.ask(wrong, "SET last:k w").starts_with("-CLUSTERDOWN the clock"), "{by}");
+        assert_ne!(cluster.leader(), wrong);
+        cluster.world.apply(&Fault::ClockJump(wrong, -by));
+        cluster.pass(Duration::from_secs(10));
+        assert!(!cluster.ask(wrong, "SET last:k w").contains("the clock"), "{by}");
+    }
 }
