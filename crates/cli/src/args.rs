@@ -1,6 +1,7 @@
 //! The command line. What is not built is not here.
 
 use crate::logging::{Format, Level};
+use crate::login::Login;
 use clap::{Parser, Subcommand};
 use std::path::PathBuf;
 
@@ -123,9 +124,8 @@ pub(crate) struct Keyspace {
     /// Any node's address for clients
     #[arg(long, global = true, default_value = "127.0.0.1:7001")]
     pub(crate) addr: String,
-    /// The cluster's password
-    #[arg(long, global = true)]
-    pub(crate) password: Option<String>,
+    #[command(flatten)]
+    pub(crate) login: Login,
     #[command(subcommand)]
     pub(crate) verb: KeyspaceVerb,
 }
@@ -255,9 +255,8 @@ pub(crate) struct Nodes {
     /// Any node's address for clients
     #[arg(long, global = true, default_value = "127.0.0.1:7001")]
     pub(crate) addr: String,
-    /// The cluster's password
-    #[arg(long, global = true)]
-    pub(crate) password: Option<String>,
+    #[command(flatten)]
+    pub(crate) login: Login,
     #[command(subcommand)]
     pub(crate) verb: NodeVerb,
 }

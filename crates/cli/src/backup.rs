@@ -13,6 +13,7 @@ pub(crate) mod read;
 mod tests;
 
 use crate::client::{Client, Fields};
+use crate::login::Login;
 use crate::whole::{fill_folder, make_folder, named, sync_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
@@ -40,9 +41,8 @@ pub(crate) struct Backup {
     /// Any node's address for clients
     #[arg(long, default_value = "127.0.0.1:7001")]
     addr: String,
-    /// The cluster's password
-    #[arg(long)]
-    password: Option<String>,
+    #[command(flatten)]
+    login: Login,
     /// The keyspace
     #[arg(long, required_unless_present = "all")]
     keyspace: Option<String>,
@@ -76,7 +76,7 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
         return verify(dir);
     }
     let dir = args.dir.as_deref().ok_or("a folder is missing")?;
-    let mut client = Client::connect(&args.addr, args.password.as_deref())?;
+    let mut client = Client::connect(&args.addr, &args.login)?;
     if !args.all {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
     }
@@ -132,7 +132,7 @@ fn all(
     }
     for name in names {
         // A connection of its own frees what a failure has left frozen.
-        let client = Client::connect(&args.addr, args.password.as_deref());
+        let client = Client::connect(&args.addr, &args.login);
         match client.and_then(|mut it| whole(&mut it, name, &dir.join(name), args.apart)) {
             Ok(()) => taken.push(name.clone()),
             Err(why) => missing.push(format!("keyspace {name} is not backed up: {why}")),
@@ -154,7 +154,7 @@ fn all(
     let there =
         names.iter().filter(|it| taken.contains(it) || earlier.contains(it)).cloned().collect();
     if !args.keys_only && may_write {
-        let client = Client::connect(&args.addr, args.password.as_deref());
+        let client = Client::connect(&args.addr, &args.login);
         if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.beside(there).write(dir)) {
             missing.push(format!(
                 "users and functions are not backed up: {why}; --keys-only does without"

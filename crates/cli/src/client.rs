@@ -1,6 +1,7 @@
 //! A blocking RESP client of a few lines: one command, one answer.
 
 use crate::Failure;
+use crate::login::Login;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -96,7 +97,7 @@ fn under_tls(stream: TcpStream, address: &str) -> std::io::Result<Box<dyn Duplex
 /// A connection to one node.
 pub(crate) struct Client {
     address: String,
-    password: Option<String>,
+    login: Login,
     stream: Box<dyn Duplex>,
     replies: ReplyParser,
     /// A command has had no reply: the next one would take it for its own.
@@ -105,14 +106,14 @@ pub(crate) struct Client {
 
 impl Client {
     /// Connects in RESP3 and, if there is a password, authenticates.
-    pub(crate) fn connect(address: &str, password: Option<&str>) -> Result<Client, Failure> {
-        Client::within(address, password, PATIENCE)
+    pub(crate) fn connect(address: &str, login: &Login) -> Result<Client, Failure> {
+        Client::within(address, login, PATIENCE)
     }
 
     /// The same; no answer is waited for longer than `patience`.
     pub(crate) fn within(
         address: &str,
-        password: Option<&str>,
+        login: &Login,
         patience: Duration,
     ) -> Result<Client, Failure> {
         let failed = |e| format!("cannot connect to {address}: {e}; is a node running there?");
@@ -122,16 +123,14 @@ impl Client {
         stream.set_write_timeout(Some(patience)).map_err(failed)?;
         let stream = under_tls(stream, address).map_err(failed)?;
         let replies = ReplyParser::new();
-        let (address, known) = (address.to_owned(), password.map(str::to_owned));
-        let mut client = Client { address, password: known, stream, replies, is_owed: false };
+        let (address, words) = (address.to_owned(), login.words());
+        let mut client = Client { address, login: login.clone(), stream, replies, is_owed: false };
         let mut hello = vec!["HELLO", "3"];
-        if let Some(password) = password {
-            hello.extend(["AUTH", "default", password]);
-        }
+        hello.extend(words.iter().flatten().map(String::as_str));
         match client.ask(&hello) {
             Ok(_) => Ok(client),
             Err(text) if text.starts_with("NOAUTH") => Err(format!(
-                "{} wants a password: give it by --password, or `requirepass` in node.toml",
+                "{} wants a password: give it by --password or ATOLL_PASSWORD, or `requirepass` in node.toml",
                 client.address
             )),
             Err(text) if !speaks_tls() && client.is_owed && !text.ends_with("does not answer") => {
@@ -143,7 +142,7 @@ impl Client {
 
     /// A connection to another node of the same cluster.
     pub(crate) fn beside(&self, address: &str) -> Result<Client, Failure> {
-        Client::connect(address, self.password.as_deref())
+        Client::connect(address, &self.login)
     }
 
     /// The answer to one command; a node's error is a failure with its text.

@@ -6,7 +6,7 @@ use crate::{Failure, membership, out};
 use wire::resp::Reply;
 
 pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
-    let mut client = Client::connect(&args.addr, args.password.as_deref())?;
+    let mut client = Client::connect(&args.addr, &args.login)?;
     match &args.verb {
         KeyspaceVerb::Create { name, contract } => {
             let mut words = vec!["KEYSPACE", "CREATE", name];

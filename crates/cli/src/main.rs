@@ -36,6 +36,7 @@ mod config;
 mod dev;
 mod keyspace;
 mod logging;
+mod login;
 mod membership;
 mod memory;
 mod nodes;

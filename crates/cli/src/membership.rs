@@ -7,9 +7,9 @@ use crate::{Failure, out, serve};
 use wire::resp::Reply;
 
 pub(crate) fn run(args: &Nodes) -> Result<(), Failure> {
-    let client = || Client::connect(&args.addr, args.password.as_deref());
+    let client = || Client::connect(&args.addr, &args.login);
     match &args.verb {
-        NodeVerb::Bootstrap { .. } | NodeVerb::Join { .. } if args.password.is_some() => {
+        NodeVerb::Bootstrap { .. } | NodeVerb::Join { .. } if args.login.is_given() => {
             Err("the configuration of a node has the password: `requirepass`".into())
         }
         NodeVerb::Join { seed, serve } => serve::run(serve, Begin::Join(seed)),

@@ -11,6 +11,7 @@ use crate::backup::manifest::{File, Manifest};
 use crate::backup::parts::{Part, are_alike, complete, cut_of, table_of};
 use crate::backup::{moment, read};
 use crate::client::Client;
+use crate::login::Login;
 use crate::{Failure, out};
 use node::Replay;
 use node::contract::{Contract, keyspace_of};
@@ -29,9 +30,8 @@ pub(crate) struct Restore {
     /// Any node's address for clients
     #[arg(long, default_value = "127.0.0.1:7001")]
     addr: String,
-    /// The cluster's password
-    #[arg(long)]
-    password: Option<String>,
+    #[command(flatten)]
+    login: Login,
     /// The log position to restore; without it the last one in the backup
     #[arg(long, value_name = "INDEX")]
     at: Option<u64>,
@@ -83,7 +83,7 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     });
     let mut failed: Vec<Failure> = failed.collect();
     if let Some(common) = common {
-        let client = Client::connect(&args.addr, args.password.as_deref());
+        let client = Client::connect(&args.addr, &args.login);
         failed.extend(client.and_then(|mut it| common.restore(&mut it)).err());
         failed.extend(common.misses_none(&all).err());
     }

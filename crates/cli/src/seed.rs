@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::config::Config;
+use crate::login::Login;
 use node::{Address, Invitation, Letter, Newcomer};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ const GLANCE: Duration = Duration::from_millis(5);
 /// What is needed to ask; the number of the disk is known once the folder is open.
 pub(crate) struct Seed {
     address: String,
-    password: Option<String>,
+    login: Login,
     cluster: String,
     reached: Address,
     zone: String,
@@ -28,7 +29,7 @@ impl Seed {
     pub(crate) fn of(config: &Config, replaces: Option<u64>) -> Option<Seed> {
         Some(Seed {
             address: config.seed.clone()?,
-            password: config.requirepass.clone(),
+            login: Login::by(config.requirepass.clone()),
             cluster: config.cluster.clone(),
             reached: config.address.clone(),
             zone: config.zone.clone(),
@@ -50,14 +51,14 @@ impl Seed {
 
     /// Asks until it is answered. To ask again is safe: the same disk gets the same number.
     fn ask(self, disk: u64) -> Result<Invitation, String> {
-        let Seed { address, password, cluster, reached, zone, replaces } = self;
+        let Seed { address, login, cluster, reached, zone, replaces } = self;
         let newcomer =
             Newcomer { cluster, disk, address: reached, zone, level: node::LEVEL, replaces };
         let letter = wire::encode(&Letter::Newcomer(newcomer));
         let until = Instant::now() + PATIENCE;
         let mut told = String::new();
         loop {
-            let answer = Client::within(&address, password.as_deref(), PATIENCE)
+            let answer = Client::within(&address, &login, PATIENCE)
                 .and_then(|mut client| client.answer(&[b"NODE", b"JOIN", &letter]));
             let reason = match answer {
                 Ok(Reply::Bulk(bytes)) => match wire::decode_all(&bytes) {

@@ -1,6 +1,7 @@
 //! `atoll top`: what each partition has to do, everywhere in the cluster, and what could be done about it.
 
 use crate::client::{Client, Fields, text};
+use crate::login::Login;
 use crate::membership::table;
 use crate::{Failure, out};
 use std::io::IsTerminal;
@@ -21,9 +22,8 @@ pub(crate) struct Top {
     /// Any node's address for clients
     #[arg(long, default_value = "127.0.0.1:7001")]
     addr: String,
-    /// The cluster's password
-    #[arg(long)]
-    password: Option<String>,
+    #[command(flatten)]
+    login: Login,
     /// Look once and end; so it is, too, where the output is no terminal
     #[arg(long)]
     once: bool,
@@ -52,15 +52,15 @@ pub(crate) fn run(args: &Top) -> Result<(), Failure> {
 
 /// Asks every node about the partitions that it leads, and those over quorums that its clients use.
 fn look(args: &Top) -> Result<Vec<String>, Failure> {
-    let password = args.password.as_deref();
-    let Reply::Array(nodes) = Client::connect(&args.addr, password)?.ask(&["NODE", "LIST"])? else {
+    let login = &args.login;
+    let Reply::Array(nodes) = Client::connect(&args.addr, login)?.ask(&["NODE", "LIST"])? else {
         return Err("the node answered NODE LIST with something else than a list".into());
     };
     let (mut rows, mut silent) = (Vec::new(), Vec::new());
     for node in nodes {
         let node = Fields::of(node);
         let (name, address) = (node.text("node")?, node.text("client")?);
-        let ask = || Client::within(&address, password, PATIENCE)?.ask(&["KEYSPACE", "TOP"]);
+        let ask = || Client::within(&address, login, PATIENCE)?.ask(&["KEYSPACE", "TOP"]);
         let asked = (!matches!(&*node.text("state")?, "silent" | "lost")).then(ask);
         match asked {
             Some(Ok(Reply::Array(partitions))) => {

@@ -2,6 +2,7 @@
 
 use super::load::choice::Distribution;
 use super::load::workload::Ycsb;
+use crate::login::Login;
 use clap::value_parser;
 use std::path::PathBuf;
 
@@ -11,9 +12,8 @@ pub(crate) struct Bench {
     /// Any Redis server, or a node of a cluster; again for more. Without it a cluster of its own is started
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) addr: Vec<String>,
-    /// The server's password
-    #[arg(long)]
-    pub(crate) password: Option<String>,
+    #[command(flatten)]
+    pub(crate) login: Login,
     /// How many nodes the cluster of its own has
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..=7))]
     pub(crate) nodes: u16,

@@ -5,6 +5,7 @@ use super::args::Bench;
 use super::proxy::Link;
 use crate::Failure;
 use crate::client::Client;
+use crate::login::Login;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::Write;
@@ -258,7 +259,7 @@ impl Cluster {
     /// Who leads `default`, in its own opinion.
     pub(crate) fn leader(&self) -> Result<usize, Failure> {
         let opinion = |node: usize| {
-            let mut client = Client::connect(&self.addresses()[node], None).ok()?;
+            let mut client = Client::connect(&self.addresses()[node], &Login::default()).ok()?;
             let Reply::Map(rows) = client.ask(&["KEYSPACE", "SHOW", "default"]).ok()? else {
                 return None;
             };

@@ -109,7 +109,7 @@ fn measured(plan: &Plan, names: &[String]) -> Result<Run, Failure> {
 fn reachable(plan: &Plan, names: &[String]) -> Result<(), Failure> {
     let mut first = None;
     for name in names {
-        match Client::within(name, plan.password.as_deref(), plan.patience) {
+        match Client::within(name, &plan.login, plan.patience) {
             Ok(mut client) => return declared(plan, &mut client),
             Err(why) => first = first.or(Some(why)),
         }

@@ -4,6 +4,7 @@ use super::args::{Bench, HistoryMix};
 use super::load::answer::Error;
 use crate::Failure;
 use crate::client::Client;
+use crate::login::Login;
 use check::Bytes;
 use check::kv::{Command, KvOp, Reply};
 use check::{History, Operation, Outcome};
@@ -29,7 +30,7 @@ pub(crate) struct Recorder {
     prefix: String,
     mix: HistoryMix,
     seed: u64,
-    password: Option<String>,
+    login: Login,
     patience: Duration,
     origin: Instant,
     until: Instant,
@@ -62,7 +63,7 @@ impl Recorder {
             prefix: args.prefix.clone().unwrap_or_default(),
             mix,
             seed: args.seed,
-            password: args.password.clone(),
+            login: args.login.clone(),
             patience: Duration::from_secs(args.patience),
             origin,
             has_written: AtomicBool::new(false),
@@ -72,8 +73,7 @@ impl Recorder {
 
     /// Refuses keys that are there: they may be somebody's, and a checker takes their values for garbage.
     pub(crate) fn has_new_keys(&self) -> Result<(), Failure> {
-        let connect =
-            |at: &String| Client::within(at, self.password.as_deref(), self.patience).ok();
+        let connect = |at: &String| Client::within(at, &self.login, self.patience).ok();
         let Some(mut client) = self.addresses.iter().find_map(connect) else { return Ok(()) };
         let names = (0..self.keys).map(|key| format!("k{key}")).chain(["last".into()]);
         for key in names.map(|name| format!("{}{name}", self.prefix)) {
@@ -143,7 +143,7 @@ impl Recorder {
         let key = format!("{}none", self.prefix);
         for address in &self.addresses {
             let serves = || {
-                let mut client = Client::within(address, self.password.as_deref(), self.patience)?;
+                let mut client = Client::within(address, &self.login, self.patience)?;
                 client.ask(&["GET", &key]).and_then(|_| client.ask(&["DEL", &key]))
             };
             let until = Instant::now() + 5 * self.patience;
@@ -247,8 +247,8 @@ impl<'a> Caller<'a> {
                 return false;
             }
             let address = &self.of.addresses[self.at % self.of.addresses.len()];
-            let password = self.of.password.as_deref();
-            self.connection = Client::within(address, password, self.of.patience).ok();
+            let login = &self.of.login;
+            self.connection = Client::within(address, login, self.of.patience).ok();
             if self.connection.is_none() {
                 self.at += 1;
                 std::thread::sleep(RECONNECT);

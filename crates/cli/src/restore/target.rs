@@ -56,7 +56,7 @@ pub(super) struct Target<'a> {
 
 impl<'a> Target<'a> {
     pub(super) fn connect(args: &'a Restore, name: &'a str) -> Result<Target<'a>, Failure> {
-        let mut client = Client::connect(&args.addr, args.password.as_deref())?;
+        let mut client = Client::connect(&args.addr, &args.login)?;
         is_up_to_date(&mut client)?;
         Ok(Target { args, name, client })
     }
@@ -268,9 +268,7 @@ impl<'a> Target<'a> {
                 }
                 Ok(reply) => return Ok(Fields::of(reply)),
                 Err(lost) => {
-                    if let Ok(client) =
-                        Client::connect(&self.args.addr, self.args.password.as_deref())
-                    {
+                    if let Ok(client) = Client::connect(&self.args.addr, &self.args.login) {
                         self.client = client;
                     }
                     lost

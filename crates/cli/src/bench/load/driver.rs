@@ -4,6 +4,7 @@ use super::answer::{Answer, Error, answer};
 use super::pace::Pace;
 use super::source::{Op, Source};
 use super::tally::{Done, Tally};
+use crate::login::Login;
 use std::collections::VecDeque;
 use wire::resp::{Incoming, ReplyParser};
 
@@ -20,7 +21,7 @@ pub(crate) struct Rules {
     pub(crate) pipeline: usize,
     /// A command that was not answered for so long has an unknown outcome, and so have all behind it.
     pub(crate) patience: u64,
-    pub(crate) password: Option<String>,
+    pub(crate) login: Login,
 }
 
 /// An operation under way.
@@ -89,9 +90,9 @@ impl Driver {
         let lane = &mut self.lanes[at];
         assert!(!lane.up && lane.waiting.is_empty() && lane.out.is_empty(), "it was down");
         lane.up = true;
-        if let Some(password) = &self.rules.password {
+        if let Some(words) = self.rules.login.words() {
             (lane.greets, lane.greeted) = (true, None);
-            wire::resp::command(&[b"AUTH", password.as_bytes()], &mut lane.out);
+            wire::resp::command(&words.each_ref().map(String::as_bytes), &mut lane.out);
             self.soil(at);
         } else {
             self.release(at);

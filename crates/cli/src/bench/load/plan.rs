@@ -4,6 +4,7 @@ use super::choice::Distribution;
 use super::workload::{Mix, Sizes};
 use crate::Failure;
 use crate::bench::args::Bench;
+use crate::login::Login;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
@@ -37,7 +38,7 @@ pub(crate) struct Plan {
     /// For how long, unless so many requests are over before.
     pub(crate) length: Length,
     pub(crate) patience: Duration,
-    pub(crate) password: Option<String>,
+    pub(crate) login: Login,
     pub(crate) seed: u64,
 }
 
@@ -81,7 +82,7 @@ impl Plan {
                 (None, seconds) => Length::Time(Duration::from_secs(seconds.unwrap_or(SECONDS))),
             },
             patience: Duration::from_secs(args.patience),
-            password: args.password.clone(),
+            login: args.login.clone(),
             seed: args.seed,
         };
         plan.check()?;

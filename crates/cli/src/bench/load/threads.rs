@@ -108,7 +108,7 @@ fn rules(plan: &Plan) -> Rules {
         requests: u64::MAX,
         pipeline: plan.pipeline,
         patience: nanos(plan.patience),
-        password: plan.password.clone(),
+        login: plan.login.clone(),
     }
 }
 

@@ -216,3 +216,23 @@ fn a_client_that_waits_ahead_of_a_long_pipeline_is_seen_to_hang_up() {
     assert_eq!(cluster.client(1).ask("RPUSH q x"), Reply::Int(1));
     assert_eq!(cluster.client(1).ask("LLEN q"), Reply::Int(1));
 }
+
+#[test]
+fn a_backup_is_made_by_a_user_who_may_do_nothing_else() {
+    let cluster = Cluster::start("requirepass = \"secret\"");
+    let rights = "%R~* +atoll|backup +keyspace|show +keyspace|list +acl|list +function|list";
+    let said = format!("AUTH secret\r\nSET a 1\r\nACL SETUSER saver on >keep {rights}\r\n");
+    assert_eq!(answer_to(cluster.client_address(1), said.as_bytes()), "+OK\r\n".repeat(3));
+    let (address, dir) = (cluster.client_address(1).to_string(), tempfile::tempdir().unwrap());
+    let run = |words: &[&str], password: &str| {
+        let mut tool = Command::new(env!("CARGO_BIN_EXE_atoll"));
+        tool.args(words).args(["--addr", &address, "--user", "saver"]);
+        String::from_utf8(tool.env("ATOLL_PASSWORD", password).output().unwrap().stderr).unwrap()
+    };
+    let folder = dir.path().join("all");
+    let backup = ["backup", "--all", folder.to_str().unwrap()];
+    assert!(run(&backup, "secret").contains("WRONGPASS"));
+    assert_eq!(run(&backup, "keep"), "");
+    assert!(folder.join("default").exists());
+    assert!(run(&["keyspace", "create", "more"], "keep").contains("NOPERM"));
+}

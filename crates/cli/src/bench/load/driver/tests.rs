@@ -24,7 +24,14 @@ fn source(mix: &str, keys: u64) -> Source {
 }
 
 fn rules(end: u64) -> Rules {
-    Rules { warm: 0, end, requests: u64::MAX, pipeline: 1, patience: 6_000 * MS, password: None }
+    Rules {
+        warm: 0,
+        end,
+        requests: u64::MAX,
+        pipeline: 1,
+        patience: 6_000 * MS,
+        login: Login::default(),
+    }
 }
 
 /// The commands that a lane wrote since the last look.
@@ -194,11 +201,11 @@ fn patience_ends_and_what_comes_from_nowhere_is_refused() {
 
 #[test]
 fn the_password_comes_first() {
-    let rules = Rules { password: Some("secret".into()), ..rules(1_000 * MS) };
+    let rules = Rules { login: Login::by(Some("secret".into())), ..rules(1_000 * MS) };
     let mut driver = Driver::new(rules, source("get=1", 10), Pace::Closed, 1);
     driver.up(0);
     driver.fill(0);
-    assert_eq!(asked(&mut driver, 0), [["AUTH", "secret"]]);
+    assert_eq!(asked(&mut driver, 0), [["AUTH", "default", "secret"]]);
     driver.received(0, b"+OK\r\n", MS).unwrap();
     driver.fill(MS);
     assert_eq!(asked(&mut driver, 0)[0][0], "GET");
@@ -257,7 +264,7 @@ fn a_stall_that_begins_in_the_warm_up_is_counted() {
 
 #[test]
 fn a_password_that_is_not_answered_is_not_waited_for_for_ever() {
-    let rules = Rules { password: Some("secret".into()), ..rules(u64::MAX) };
+    let rules = Rules { login: Login::by(Some("secret".into())), ..rules(u64::MAX) };
     let mut driver = Driver::new(rules, source("get=1", 10), Pace::Closed, 1);
     driver.up(0);
     assert!(driver.overdue(MS).is_empty());

@@ -1,0 +1,34 @@
+//! As whom the tools speak.
+
+/// Holds the password where `--password` is not given: other users of a machine can read a command line.
+const VARIABLE: &str = "ATOLL_PASSWORD";
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct Login {
+    /// Speak as this user (docs/users.md) instead of `default`
+    #[arg(long, global = true, value_name = "NAME")]
+    user: Option<String>,
+    /// Its password; or set ATOLL_PASSWORD, which `ps` does not show
+    #[arg(long, global = true)]
+    password: Option<String>,
+}
+
+impl Login {
+    /// As `default`.
+    pub(crate) fn by(password: Option<String>) -> Login {
+        Login { user: None, password }
+    }
+
+    /// Whether the command line says anything of it.
+    pub(crate) fn is_given(&self) -> bool {
+        self.user.is_some() || self.password.is_some()
+    }
+
+    /// `AUTH`, user and password, if there is something to say.
+    pub(crate) fn words(&self) -> Option<[String; 3]> {
+        let kept = || std::env::var(VARIABLE).ok().filter(|it| !it.is_empty());
+        let password = self.password.clone().or_else(kept);
+        let user = self.user.clone().or_else(|| password.as_ref().map(|_| "default".into()))?;
+        Some(["AUTH".into(), user, password.unwrap_or_default()])
+    }
+}
