@@ -1,9 +1,9 @@
 //! What of a contract may change while the keyspace lives.
 
-use super::parse::clauses;
+use super::parse::{clauses, with_default};
 use super::served::{MOST_REPLICAS, built};
 use super::valid::refusal;
-use super::{Clause, Code, Contract, ContractError, parse};
+use super::{Clause, Code, Contract, ContractError};
 
 /// The word that takes a ZONE away.
 const NO_ZONE: &str = "none";
@@ -20,12 +20,14 @@ pub fn alter<W: AsRef<[u8]>>(
         let (code, nearest) = (Code::NotBuilt, Some(contract.to_string()));
         return Err(ContractError { code, clause: Clause::Replication, message, nearest });
     }
-    let wanted = parse(words, members)?;
+    let wanted = with_default(words, contract.replication.replicas())?;
     let mut altered = contract.clone();
     for clause in clauses(words) {
         match clause {
             Clause::Reads => altered.reads = wanted.reads,
-            Clause::Zone => altered.zone = wanted.zone.clone().filter(|zone| zone != NO_ZONE),
+            Clause::Zone => {
+                altered.zone = wanted.zone.clone().filter(|it| !it.eq_ignore_ascii_case(NO_ZONE))
+            }
             Clause::Replication
                 if wanted.witness.is_some() && wanted.witness != contract.witness =>
             {

@@ -27,6 +27,14 @@ pub fn default_replicas(members: u16) -> u16 {
 /// The contract that `words` declare in a cluster of `members` nodes (which only sets the default of N).
 /// Keywords are of any case; a word with spaces counts as several.
 pub fn parse<W: AsRef<[u8]>>(words: &[W], members: u16) -> Result<Contract, ContractError> {
+    with_default(words, default_replicas(members))
+}
+
+/// The same, with so many `replicas` unless the words name another number.
+pub(super) fn with_default<W: AsRef<[u8]>>(
+    words: &[W],
+    replicas: u16,
+) -> Result<Contract, ContractError> {
     let mut rest = Tokens::new(words)?;
     let mut draft = Draft::default();
     while let Some(word) = rest.take() {
@@ -34,7 +42,7 @@ pub fn parse<W: AsRef<[u8]>>(words: &[W], members: u16) -> Result<Contract, Cont
     }
     let demands_cas = draft.cas.is_some();
     let unbounded = draft.reads == Some(Said::LeaseWithoutDrift);
-    let contract = draft.finish(default_replicas(members));
+    let contract = draft.finish(replicas);
     if let Some(violation) = contract.violation() {
         return Err(refusal(violation));
     }

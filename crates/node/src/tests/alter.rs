@@ -177,3 +177,12 @@ fn more_replicas_come_though_their_node_restarts() {
     cluster.comes_to_rest();
     assert!(cluster.says("KEYSPACE SHOW a").contains("N=3"));
 }
+
+#[test]
+fn what_an_alteration_does_not_name_stays() {
+    use crate::contract::{alter, parse};
+    let five = parse(&["REPLICATION raft N=5"], 5).unwrap();
+    for words in ["REPLICATION raft", "READS index", "ZONE NONE"] {
+        assert_eq!(alter(&five, &[words], 5), Ok(five.clone()), "{words}");
+    }
+}
