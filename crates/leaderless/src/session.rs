@@ -106,10 +106,10 @@ impl Session {
         union(sets)
     }
 
-    /// What its next write must not lose to: it would read its earlier write after the later one, whose node has a
-    /// clock that is behind.
+    /// What its next write must not lose to: at a node whose clock is behind, it would then read again what it had
+    /// written or read before.
     pub fn beats(&self, has: Guarantees) -> Dots {
-        if has.read_your_writes { self.wrote.clone() } else { Dots::default() }
+        union([&self.wrote, &self.read].map(|dots| (has.read_your_writes, dots)))
     }
 
     /// What comes before that which it has read, as its writers have promised.
@@ -123,7 +123,7 @@ impl Session {
     }
 }
 
-fn union(sets: [(bool, &Dots); 3]) -> Dots {
+fn union<const N: usize>(sets: [(bool, &Dots); N]) -> Dots {
     let mut all = Dots::default();
     sets.iter().filter(|(counts, _)| *counts).for_each(|(_, dots)| all.merge(dots));
     all

@@ -281,6 +281,11 @@ impl Catalog {
         group != CATALOG_GROUP && group < self.next_group && !self.groups.contains_key(&group)
     }
 
+    /// Whether only a later catalog can have given out a group.
+    pub(crate) fn is_to_come(&self, group: GroupId) -> bool {
+        group >= self.next_group
+    }
+
     /// A keyspace by name, announced or active.
     pub fn get(&self, name: &str) -> Option<&Keyspace> {
         self.keyspaces.get(name)

@@ -86,6 +86,9 @@ impl Reader<'_> {
             self.book
                 .ignore("answers of reads that are `null`; `[null]` says that nothing was there");
         }
+        if line.fate == Fate::Unknown && line.ok.is_some() {
+            self.book.ignore("that operations with `ok` but without `returned` have happened");
+        }
         let mut fate = line.fate;
         if let ([Op::Cas { done, .. }], Fate::Aborted, FailedCas::Observed) =
             (&mut self.ops[..], fate, self.cas)
@@ -284,7 +287,12 @@ impl Reader<'_> {
             _ => return Ok(None),
         };
         let key = key_of(self.book, key, Shape::Register)?;
-        let reply = ok.map(reply).transpose()?;
+        let reply = match (&command, ok.map(reply).transpose()?) {
+            // SETNX says it by a number, SET with NX does not.
+            (Command::SetNx(_), Some(Reply::Int(1))) => Some(Reply::Done),
+            (Command::SetNx(_), Some(Reply::Int(0))) => Some(Reply::Value(None)),
+            (_, reply) => reply,
+        };
         Ok(Some(self.book.redis(key, command, reply)))
     }
 }

@@ -147,6 +147,10 @@ impl Reader<'_> {
                 *elements = event.value.map_or(Ok(None), |nil| self.list(nil, false, false))?;
                 return Ok(());
             }
+            (None, [Op::Count { value, .. }]) => {
+                *value = event.value.and_then(|_| self.no_count());
+                return Ok(());
+            }
             (None, [one]) => {
                 let nothing = if event.value.is_some() { self.nothing(false) } else { None };
                 silent(one, nothing);
@@ -177,6 +181,11 @@ impl Reader<'_> {
             NilRead::Unknown
         };
         (self.nil.unwrap_or(usual) == NilRead::Absent).then_some(ValueId::NIL)
+    }
+
+    /// The same, of a counter.
+    fn no_count(&mut self) -> Option<ValueId> {
+        self.nothing(false).map(|_| self.book.value(&Value::Int(0)))
     }
 
     /// What a read saw that answered `value`.
@@ -283,7 +292,8 @@ impl Reader<'_> {
                 _ => return Err(Fault::new(at, "expected a whole number to add")),
             },
             (Object::Counter, b"read") => match told.map(Item::kind) {
-                None | Some(Kind::Nil) => Op::Count { key, value: None },
+                None => Op::Count { key, value: None },
+                Some(Kind::Nil) => Op::Count { key, value: self.no_count() },
                 Some(Kind::Int(n)) => {
                     Op::Count { key, value: Some(self.book.value(&Value::Int(n))) }
                 }

@@ -74,7 +74,7 @@ pub(crate) fn heading(
     variable: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Heading, Failure> {
     let (from, to) = match args.seed {
-        Some(seed) => (seed, seed.saturating_add(1)),
+        Some(seed) => (seed, seed.checked_add(1).ok_or("--seed: expected less than 2^64 - 1")?),
         None => args.seeds,
     };
     let (shard, of) = match args.shard {

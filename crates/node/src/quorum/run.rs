@@ -294,6 +294,8 @@ impl Node {
         let (name, least) = (&keyspace.name, least_acks(&keyspace.contract));
         let (numbers, mark) = (self.numbers_of(number), self.mark_of(group));
         let is_full = self.is_quorum_full(group);
+        let is_outrun =
+            matches!(member.core, Core::Versions(_)) && self.is_ahead_of_catalog(number);
         move |item| {
             let plan = match (item, &member.core) {
                 (Item::Command(args), Core::Registers(_)) => register::plan(args, name)?,
@@ -305,6 +307,9 @@ impl Node {
             };
             plan.is_within(keyspace.contract.replication.replicas(), name)?;
             match (&plan.task, off) {
+                _ if is_outrun => Err(Reply::err(
+                    "BEHIND the session has met a partition that this node has not heard of; retry later, or elsewhere",
+                )),
                 _ if plan.writes() && plan.options.acks.is_some_and(|acks| acks < least) => {
                     Err(too_few(name, least))
                 }

@@ -152,6 +152,13 @@ impl Node {
         dots
     }
 
+    /// Whether the session of a request has met a partition that this node has yet to hear of: that may have taken the
+    /// place of any that it knows.
+    pub(super) fn is_ahead_of_catalog(&self, number: u64) -> bool {
+        let mut met = self.met_by(number).into_iter().flatten();
+        met.any(|(group, it)| it.ranges() > 0 && self.catalog().is_to_come(*group))
+    }
+
     fn met_by(&self, number: u64) -> Option<&BTreeMap<GroupId, Session>> {
         let Owner::Conn(id, _) = self.gateway.ops.get(&number)?.owner else { return None };
         self.gateway.conns.get(&id)?.session.as_ref().map(|Sessions::Of { met, .. }| met)

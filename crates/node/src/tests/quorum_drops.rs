@@ -71,3 +71,22 @@ fn one_that_starts_cut_off_serves_after_two_election_timeouts() {
     assert_eq!(trio.run(2, 1, &["GET cart:1", "SET cart:1 milk"]), "$-1 +OK");
     assert!(trio.now - started < 1_500_000_000);
 }
+
+#[test]
+fn a_session_that_has_met_the_new_keyspace_does_not_read_the_dropped_one() {
+    let mut trio = without_the_third("N=3");
+    assert_eq!(trio.run(2, 1, &["SET cart:1 old"]), "+OK");
+    let again = format!("{DECLARE} N=3 R=2 W=2 CONFLICT lww");
+    for line in ["KEYSPACE DROP cart WITHOUT 3", &again, "ATOLL SESSION ON", "SET cart:1 new"] {
+        assert_eq!(trio.run(0, 1, &[line]), "+OK");
+    }
+    let token = trio.run(0, 1, &["ATOLL SESSION TOKEN"]);
+    let from = format!("ATOLL SESSION FROM {}", token.split(' ').nth(1).unwrap());
+    assert_eq!(trio.run(2, 1, &[&from]), "+OK");
+    for line in ["GET cart:1", "SET cart:2 lost", "KEYS cart:*"] {
+        assert!(trio.run(2, 1, &[line]).starts_with("-BEHIND the session has met"), "{line}");
+    }
+    trio.cut = None;
+    trio.turns(3_000);
+    assert_eq!(trio.run(2, 1, &["GET cart:1"]), "$3 new");
+}

@@ -383,3 +383,31 @@ fn a_write_never_loses_to_an_earlier_one_of_its_session() {
         assert_eq!(judgement, Judgement::Holds, "seed {seed}");
     }
 }
+
+/// Another has written what the session reads; then it writes at a node that has not heard of that.
+#[test]
+fn nor_to_what_its_session_has_read() {
+    for seed in 0..16 {
+        let mut trial = Trial::new(seed, "ryw", Planted::NONE);
+        trial.world.apply(&Fault::Isolate([NodeId(1)].into_iter().collect()));
+        let steps = [
+            ((1, NodeId(1)), "SET k:0 1", Asked::Set(0, 1)),
+            ((0, NodeId(1)), "GET k:0", Asked::Get(0)),
+            ((0, NodeId(2)), "SET k:0 2", Asked::Set(0, 2)),
+        ];
+        trial.world.apply(&Fault::ClockJump(NodeId(2), -150_000));
+        for (who, line, asked) in steps {
+            trial.call(who, line, asked);
+            while !trial.calls.is_empty() {
+                trial.pass(Duration::from_millis(1));
+            }
+        }
+        trial.world.apply(&Fault::HealAll);
+        trial.pass(Duration::from_secs(5));
+        trial.call((0, NodeId(3)), "GET k:0", Asked::Get(0));
+        trial.pass(Duration::from_secs(1));
+        let judgement =
+            session::judge(&trial.history, Level::ReadYourWrites, &mut Budget::default());
+        assert_eq!(judgement, Judgement::Holds, "seed {seed}");
+    }
+}
