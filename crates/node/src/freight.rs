@@ -179,10 +179,7 @@ impl Node {
         outcome: Outcome,
         out: &mut Effects<Node>,
     ) {
-        let weight = match &outcome {
-            Outcome::Done(replies) => replies.iter().map(|it| it.weight()).sum(),
-            _ => 0,
-        };
+        let weight = outcome.weight();
         let Some(hop) = self.lane_for(asker.node, weight, out) else {
             return self.send_answer(group, asker, outcome, out);
         };

@@ -4,7 +4,7 @@
 //! `time` is the highest stamp applied, and goes back only by `rewind`; nothing here reads another clock.
 
 pub(crate) use data::LONGEST_REPLY;
-pub(crate) use replies::{BATCH_REPLIES, is_memorable, unshared};
+pub(crate) use replies::{BATCH_REPLIES, is_memorable, memorable, unshared};
 
 use crate::catalog::{Catalog, Change, Changed};
 use crate::group::Asker;
@@ -26,7 +26,7 @@ mod waiters;
 pub(crate) use fences::{CLOSED, Fences, LIFTED};
 pub(crate) use portion::Portion;
 use rehearsal::Stage;
-use replies::{Replies, memorable};
+use replies::Replies;
 pub(crate) use waiters::Waiters;
 
 use data::{Attempt, Context, Db, Unready};
@@ -165,7 +165,7 @@ impl Machine {
     /// Bytes of state, roughly: what a snapshot would weigh.
     pub fn bytes(&self) -> u64 {
         match &self.state {
-            State::Keyspace(keys) => keys.db.bytes(),
+            State::Keyspace(keys) => keys.db.bytes() + keys.waiters.bytes(),
             State::Catalog(catalog) => catalog.bytes(),
         }
     }

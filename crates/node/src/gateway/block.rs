@@ -3,7 +3,8 @@
 //!
 //! A request that waits holds back no low-water mark, since it may last for days. So its group keeps how it ended until
 //! told that this is known: the next request to wait says so for all before it. Where a client gave up, or is gone,
-//! that is said at once, and what is pushed meanwhile goes to others.
+//! that is said at once, and what is pushed meanwhile goes to others; so it is when much is kept, since a crowd that
+//! was served may never wait again.
 
 use super::{Conn, Gateway, Op, Owner, What};
 use crate::api::{ConnId, Output};
@@ -20,13 +21,17 @@ const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// One request tells its group of no more than so many others.
 const MOST_TOLD: usize = 256;
+/// A group keeps replies of about so many bytes for a gateway that has heard them.
+const MOST_KEPT: usize = 256 << 10;
 
 /// What groups have to hear of requests that waited.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Waits {
     /// How these ended is known, or nobody wants to know.
     over: BTreeMap<GroupId, BTreeSet<u64>>,
-    /// Groups that may still serve one of them.
+    /// The bytes of their replies, since a group was last told of all.
+    kept: BTreeMap<GroupId, usize>,
+    /// Groups that may still serve one of them, or keep much.
     at_once: BTreeSet<GroupId>,
     /// The node is stopping.
     are_ended: bool,
@@ -41,9 +46,21 @@ impl Waits {
         }
     }
 
+    /// A request has heard how its wait ended.
+    fn heard(&mut self, number: u64, group: GroupId, outcome: &Outcome) {
+        let (over, kept) =
+            (self.over.entry(group).or_default(), self.kept.entry(group).or_default());
+        over.insert(number);
+        *kept += crate::machine::memorable(outcome).weight();
+        if over.len() > MOST_TOLD || *kept > MOST_KEPT {
+            self.at_once.insert(group);
+        }
+    }
+
     /// Groups that are no more need hear nothing.
     pub(super) fn forget_groups(&mut self, is_past: impl Fn(GroupId) -> bool) {
         self.over.retain(|group, _| !is_past(*group));
+        self.kept.retain(|group, _| !is_past(*group));
     }
 
     /// Some of what a group has to hear: the request that says it is sent until it is answered.
@@ -52,6 +69,7 @@ impl Waits {
         let some = core::iter::from_fn(|| all.pop_first()).take(MOST_TOLD).collect();
         if all.is_empty() {
             self.over.remove(&group);
+            self.kept.remove(&group);
         }
         some
     }
@@ -80,7 +98,7 @@ impl Gateway {
         }
         let op = self.take(number)?;
         if matches!(op.operation, Operation::Wait { .. }) {
-            self.waits.over.entry(op.group).or_default().insert(number);
+            self.waits.heard(number, op.group, &outcome);
             if outcome == Outcome::Forgotten {
                 let text = "UNKNOWN outcome: what was taken for this client was lost on its way, and is too long \
                             to be kept";

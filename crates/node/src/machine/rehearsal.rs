@@ -60,7 +60,7 @@ impl Machine {
     ) -> Vec<Bytes> {
         let (applied, time, sessions) = (self.applied, self.time, self.sessions.clone());
         let keys = self.keys_mut().expect("only keyspaces rehearse");
-        let waiters = keys.waiters.clone();
+        keys.waiters.rehearse();
         keys.db.rehearse();
         let mut stage = Stage { budget: BUDGET, items: Vec::new() };
         let (mut payloads, mut work) = (Vec::new(), 0);
@@ -74,7 +74,7 @@ impl Machine {
         }
         let keys = self.keys_mut().expect("just seen");
         keys.db.take_back();
-        keys.waiters = waiters;
+        keys.waiters.take_back();
         (self.applied, self.time) = (applied, time);
         if !self.planted.is(Mutant::KeepRehearsed) {
             self.sessions = sessions;

@@ -38,8 +38,16 @@ pub(crate) fn is_memorable(replies: &[Reply]) -> bool {
     replies.iter().map(Reply::weight).sum::<usize>() <= 16 << 10
 }
 
+impl Outcome {
+    /// About how many bytes its replies have.
+    pub(crate) fn weight(&self) -> usize {
+        let Outcome::Done(replies) = self else { return 0 };
+        replies.iter().map(Reply::weight).sum()
+    }
+}
+
 /// What a session remembers of an outcome. For the others see `answers::unclaimed`.
-pub(super) fn memorable(outcome: &Outcome) -> &Outcome {
+pub(crate) fn memorable(outcome: &Outcome) -> &Outcome {
     match outcome {
         Outcome::Done(replies) if !is_memorable(replies) => &Outcome::Forgotten,
         outcome => outcome,

@@ -51,8 +51,23 @@ impl Waiter {
     }
 }
 
+/// How it was before a change.
+#[derive(Clone, Debug, PartialEq)]
+enum Before {
+    Place(u64, Option<Waiter>),
+    Ending(Asker, Option<Outcome>),
+}
+
+/// What a rehearsal has to take back: a copy of all would cost each script as much as there are who wait.
+#[derive(Clone, Debug, PartialEq)]
+struct Undo {
+    changes: Vec<Before>,
+    news: usize,
+    shown: (u64, usize),
+}
+
 /// All of a group.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Waiters {
     /// By the entry that brought them: the first has waited longest.
     queue: BTreeMap<u64, Waiter>,
@@ -65,10 +80,13 @@ pub(crate) struct Waiters {
     /// Those that put what they take elsewhere.
     movers: BTreeSet<u64>,
     bytes: usize,
+    /// Of the replies in `ended`.
+    kept: usize,
     /// What ended in the entry being applied, for the gateways.
     news: Vec<(Asker, Outcome)>,
     /// The index of that entry, and the bytes of the replies that it has made.
     shown: (u64, usize),
+    undo: Option<Box<Undo>>,
 }
 
 impl Wire for Waiters {
@@ -80,6 +98,7 @@ impl Wire for Waiters {
     fn decode(from: &mut Reader<'_>) -> Result<Waiters, WireError> {
         let queue: BTreeMap<u64, Waiter> = BTreeMap::decode(from)?;
         let mut waiters = Waiters { ended: BTreeMap::decode(from)?, ..Waiters::default() };
+        waiters.kept = waiters.ended.values().map(Outcome::weight).sum();
         queue.into_iter().for_each(|(place, waiter)| waiters.join(place, waiter));
         let twice = waiters.places.len() != waiters.queue.len();
         if twice { Err(WireError::Invalid("who waits")) } else { Ok(waiters) }
@@ -92,7 +111,48 @@ impl Waiters {
         self.queue.is_empty() && self.ended.is_empty()
     }
 
+    /// What they add to a snapshot, roughly.
+    pub(super) fn bytes(&self) -> u64 {
+        (self.bytes + self.kept) as u64
+    }
+
+    /// What follows can be [taken back](Waiters::take_back).
+    pub(super) fn rehearse(&mut self) {
+        let (news, shown) = (self.news.len(), self.shown);
+        self.undo = Some(Box::new(Undo { changes: Vec::new(), news, shown }));
+    }
+
+    pub(super) fn take_back(&mut self) {
+        let Undo { changes, news, shown } = *self.undo.take().expect("it was a rehearsal");
+        for before in changes.into_iter().rev() {
+            match before {
+                Before::Place(place, Some(waiter)) => self.join(place, waiter),
+                Before::Place(place, None) => drop(self.leave(place)),
+                Before::Ending(name, outcome) => self.set_ending(name, outcome),
+            }
+        }
+        self.news.truncate(news);
+        self.shown = shown;
+    }
+
+    fn note(&mut self, before: impl FnOnce() -> Before) {
+        if let Some(undo) = &mut self.undo {
+            undo.changes.push(before());
+        }
+    }
+
+    fn set_ending(&mut self, name: Asker, outcome: Option<Outcome>) {
+        self.kept += outcome.as_ref().map_or(0, Outcome::weight);
+        let before = match outcome {
+            Some(outcome) => self.ended.insert(name, outcome),
+            None => self.ended.remove(&name),
+        };
+        self.kept -= before.as_ref().map_or(0, Outcome::weight);
+        self.note(|| Before::Ending(name, before));
+    }
+
     fn join(&mut self, place: u64, waiter: Waiter) {
+        self.note(|| Before::Place(place, None));
         let line = waiter.line();
         for key in data::awaited(&waiter.args) {
             let lines = self.by_key.entry(Bytes::from(key)).or_default();
@@ -109,6 +169,7 @@ impl Waiters {
 
     fn leave(&mut self, place: u64) -> Option<Waiter> {
         let waiter = self.queue.remove(&place)?;
+        self.note(|| Before::Place(place, Some(waiter.clone())));
         let line = waiter.line();
         for key in data::awaited(&waiter.args) {
             let Some(lines) = self.by_key.get_mut(key) else { continue };
@@ -131,7 +192,7 @@ impl Waiters {
     /// The wait at `place` is over, and its gateway will hear how.
     fn end(&mut self, place: u64, outcome: Outcome) {
         let Some(waiter) = self.leave(place) else { return };
-        self.ended.insert(waiter.asker, super::memorable(&outcome).clone());
+        self.set_ending(waiter.asker, Some(super::memorable(&outcome).clone()));
         self.news.push((waiter.asker, outcome));
     }
 
@@ -175,14 +236,14 @@ impl Waiters {
             self.leave(*place);
         }
         while let Some(name) = self.ended.range(from..).next().map(|(name, _)| *name).filter(&old) {
-            self.ended.remove(&name);
+            self.set_ending(name, None);
         }
     }
 
     /// The gateway waits for these no longer, or knows how they ended.
     pub(crate) fn forget(&mut self, names: impl Iterator<Item = Asker>) {
         for name in names {
-            self.ended.remove(&name);
+            self.set_ending(name, None);
             if let Some(place) = self.places.get(&name) {
                 self.leave(*place);
             }
@@ -233,17 +294,16 @@ impl Waiters {
     /// Adds to the keys that an entry names those to which it may move elements by serving who waits: all are made
     /// resident before.
     pub(crate) fn reach(&self, keys: &mut Vec<Vec<u8>>) {
-        let mut left: Vec<&Waiter> = self.movers.iter().map(|place| &self.queue[place]).collect();
-        let mut at = 0;
-        while let Some(key) = keys.get(at).cloned().filter(|_| !left.is_empty()) {
+        let (mut asked, mut served, mut at) = (BTreeSet::new(), BTreeSet::new(), 0);
+        while let Some(key) = keys.get(at).filter(|_| served.len() < self.movers.len()) {
             at += 1;
-            left.retain(|waiter| {
-                let served = data::awaited(&waiter.args).any(|awaited| *awaited == *key);
-                if served {
-                    keys.extend(data::command_keys(&waiter.args).map(<[u8]>::to_vec));
+            let lines = self.by_key.get_key_value(&key[..]).filter(|(key, _)| asked.insert(*key));
+            // Who moves an element is of no consumer group.
+            for place in lines.and_then(|(_, lines)| lines.get(&None)).into_iter().flatten() {
+                if self.movers.contains(place) && served.insert(place) {
+                    keys.extend(data::command_keys(&self.queue[place].args).map(<[u8]>::to_vec));
                 }
-                !served
-            });
+            }
         }
     }
 }

@@ -483,3 +483,24 @@ fn who_says_no_more_behind_its_command_gets_what_is_there() {
         assert_eq!(trio.given(n, 1), ":1 *2 $1 q $1 a");
     }
 }
+
+#[test]
+fn what_a_crowd_was_given_is_not_kept_for_it() {
+    for (crowd, bytes) in [(40, 15_000), (300, 1)] {
+        let mut trio = settled();
+        let leader = (0..3).find(|n| trio.group(*n).raft.is_leading()).unwrap();
+        let empty = trio.group(leader).machine.bytes();
+        for conn in 10..10 + crowd {
+            trio.ask(1, Request::Open { conn: ConnId(conn), address: String::new() });
+            trio.commands(1, conn, &["XREAD BLOCK 0 STREAMS s 0"]);
+        }
+        trio.turns(200);
+        assert!(trio.group(leader).machine.bytes() > empty + crowd, "who waits counts");
+        let add = format!("XADD s 1-1 f {}", "v".repeat(bytes));
+        assert_eq!(trio.run(0, 1, &[&add, "DEL s"]), "$3 1-1 :1");
+        trio.turns(200);
+        assert!((10..10 + crowd).all(|conn| trio.given(1, conn).contains("1-1")));
+        let kept = wire::encode(&trio.group(leader).machine.keys().unwrap().waiters).len();
+        assert!(kept < bytes * crowd as usize / 2, "{kept} bytes for {crowd}");
+    }
+}

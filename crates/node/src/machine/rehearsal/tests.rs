@@ -32,6 +32,7 @@ fn body(sequence: u64, operation: Operation) -> Body {
 /// One round: each request as it was proposed, and as it is in the log.
 fn round(leader: &mut Machine, bodies: &mut VecDeque<Body>, at: u64) -> Vec<(Proposal, Proposal)> {
     let (before, mut asked) = (leader.digest(), Vec::new());
+    let waiters = leader.keys().unwrap().waiters.clone();
     let payloads = leader.rehearse(1, bodies, &mut |body| {
         let seed = Prng::new(at + asked.len() as u64).next_u64();
         asked.push(Proposal {
@@ -44,6 +45,7 @@ fn round(leader: &mut Machine, bodies: &mut VecDeque<Body>, at: u64) -> Vec<(Pro
         asked[asked.len() - 1].clone()
     });
     assert_eq!(leader.digest(), before, "a rehearsal has left a trace");
+    assert_eq!(leader.keys().unwrap().waiters, waiters);
     leader.keys().unwrap().db.check_all();
     let logged = payloads.iter().map(|payload| seal::open(1, payload, Planted::NONE).unwrap());
     asked.into_iter().zip(logged).collect()
