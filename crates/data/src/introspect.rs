@@ -134,7 +134,8 @@ fn full_entry(spec: &Spec, name: Reply, subs: Vec<Reply>) -> Reply {
         [one] if one.last < 0 => (one.first, i64::from(one.last), one.step),
         [one, ..] => {
             let other = plain.last().unwrap_or(&one);
-            (one.first, other.first as i64 + i64::from(other.last), one.step)
+            let from = if other.last < 0 { 0 } else { other.first as i64 };
+            (one.first, from + i64::from(other.last), one.step)
         }
     };
     Reply::Array(vec![

@@ -263,6 +263,12 @@ pub fn arity_ok(spec: &Spec, args: &Args) -> bool {
     takes(spec.arity, args) && (spec.subs.is_empty() || subcommand_takes(spec, args))
 }
 
+/// The same, as an entry of some edition has it.
+pub(crate) fn arity_ok_in(spec: &Spec, args: &Args, edition: stdx::Edition) -> bool {
+    let is_too_new = || matches!(spec.name, "zrank" | "zrevrank") && args.len() > 3;
+    arity_ok(spec, args) && (edition >= stdx::Edition::Eleventh || !is_too_new())
+}
+
 #[cold]
 fn subcommand_takes(spec: &Spec, args: &Args) -> bool {
     args.len() == 1 || subcommand(spec, args.get(1)).is_some_and(|sub| takes(sub.arity, args))

@@ -195,6 +195,11 @@ impl Table {
         self.0.inside.borrow().get(key)
     }
 
+    /// Whether a position may have to be searched for.
+    pub(crate) fn is_sparse(&self) -> bool {
+        !self.0.inside.borrow().others.is_empty()
+    }
+
     /// The value of a string.
     pub fn field(&self, name: &str) -> Value {
         self.0.inside.borrow().named.get(name.as_bytes()).cloned().unwrap_or(Value::Nil)
@@ -225,7 +230,7 @@ impl Table {
     /// Puts values in the places after the first `before`, of which the last may be empty.
     pub(crate) fn fill(&self, before: usize, values: Vec<Value>, edition: stdx::Edition) {
         if self.len() == before {
-            if edition >= stdx::Edition::Sixth && !self.0.inside.borrow().others.is_empty() {
+            if edition >= stdx::Edition::Sixth && self.is_sparse() {
                 for place in before + 1..=before + values.len() {
                     self.set(&Value::Number(place as f64), Value::Nil); // As in `{[2] = 'x', 1, 2}`.
                 }

@@ -424,9 +424,9 @@ fn an_argument_before_the_object_does_not_overflow() {
     assert_eq!(run("return ({[cmsgpack.pack] = type, f = table.foreach}):f(xpcall)"), "false");
 }
 
-/// What a script takes of steps in the fifth edition and in the sixth.
-fn prices(source: &str) -> [u64; 2] {
-    [Edition::Fifth, Edition::Sixth].map(|edition| {
+/// What a script takes of steps in two editions.
+fn prices(editions: [Edition; 2], source: &str) -> [u64; 2] {
+    editions.map(|edition| {
         let (mut nobody, cache) = (Nobody, Cache::default());
         let mut vm = Vm::new(&mut nobody, Limits { edition, ..LIMITS }, &cache);
         vm.run("t", source.as_bytes()).expect(source);
@@ -455,7 +455,7 @@ fn the_sixth_edition_has_prices_for_numbers_as_text_and_for_chains() {
         ("pcall(function() return t[s] end)", 99 * 16),
         ("pcall(function() t[1] = 1 end)", 99),
     ] {
-        let [old, new] = prices(&format!("{before} {source}"));
+        let [old, new] = prices([Edition::Fifth, Edition::Sixth], &format!("{before} {source}"));
         assert_eq!(new - old, more, "{source}");
     }
 }
@@ -475,4 +475,13 @@ fn what_the_sixth_edition_mends_stays_in_older_logs() {
     // The older one finds out only when it pays for all that it has made.
     let run = |edition| run_within(Limits { edition, ..LIMITS }, "cjson.encode(('\\1'):rep(3e6))");
     assert_eq!([Edition::Fifth, Edition::Sixth].map(run), [steps, memory]);
+}
+
+#[test]
+fn the_eleventh_edition_has_a_price_for_unpacking_what_must_be_searched() {
+    for (table, more) in [("{1, 2, x = 3}", 0), ("{[2] = 1}", 1_000)] {
+        let source = format!("unpack({table}, 1, 1000)");
+        let [old, new] = prices([Edition::Tenth, Edition::Eleventh], &source);
+        assert_eq!(new - old, more, "{source}");
+    }
 }

@@ -41,6 +41,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Eighth => 0x46,
         Edition::Ninth => 0x47,
         Edition::Tenth => 0x48,
+        Edition::Eleventh => 0x49,
     }
 }
 

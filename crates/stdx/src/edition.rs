@@ -33,11 +33,14 @@ pub enum Edition {
     Ninth,
     /// Level 29: WATCH of an absent key knows which keys were removed lately.
     Tenth,
+    /// Level 30: RESTORE takes what Redis 7.2 and later write; ZRANK takes WITHSCORE; `unpack` pays for tables with
+    /// holes.
+    Eleventh,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 10] = [
+    pub const ALL: [Edition; 11] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -48,9 +51,10 @@ impl Edition {
         Edition::Eighth,
         Edition::Ninth,
         Edition::Tenth,
+        Edition::Eleventh,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Tenth;
+    pub const NEWEST: Edition = Edition::Eleventh;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

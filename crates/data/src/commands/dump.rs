@@ -72,9 +72,10 @@ fn restore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     }
     let ttl = u64::try_from(integer(args, 2)?)
         .map_err(|_| Reply::err("ERR Invalid TTL value, must be >= 0"))?;
-    let body = rdb::open(args.get(3))
+    let body = rdb::open(args.get(3), db.view().edition())
         .ok_or_else(|| Reply::err("ERR DUMP payload version or checksum are wrong"))?;
     let value = rdb::value(body, db.max_value().saturating_mul(UNFOLDED), db.max_value())
+        .filter(|_| rdb::is_known(body, db.view().edition()))
         .ok_or_else(|| Reply::err("ERR Bad data format"))?;
     let from = if options.absolute { 0 } else { db.cx().now_ms };
     db.store(name, value, (ttl > 0).then(|| from.saturating_add(ttl)));

@@ -7,7 +7,7 @@ use super::answer::{Answer, Element, listed};
 use super::choose::Choice;
 use super::{at_least, counted, key, keys_behind, not_a_float, rows, scan, syntax};
 use crate::number;
-use crate::spec::{Group, Run};
+use crate::spec::{Group, Run, arity_ok_in, lookup, wrong_arity};
 use crate::value::{Kind, SortedSet};
 use crate::view::{View, Writer};
 use range::{
@@ -32,9 +32,9 @@ rows! { Group::SortedSet, level 1;
     "zmscore", -3, "readonly fast", &[key("RO access", 1, 0, 1)], "6.2.0",
         "O(N) where N is the number of members being requested",
         "Get the score associated with the given members in a sorted set.", Run::Read(zmscore);
-    "zrank", 3, "readonly fast", &[key("RO access", 1, 0, 1)], "2.0.0",
+    "zrank", -3, "readonly fast", &[key("RO access", 1, 0, 1)], "2.0.0",
         "O(log(N))", "Determine the index of a member in a sorted set.", Run::Read(zrank);
-    "zrevrank", 3, "readonly fast", &[key("RO access", 1, 0, 1)], "2.0.0",
+    "zrevrank", -3, "readonly fast", &[key("RO access", 1, 0, 1)], "2.0.0",
         "O(log(N))",
         "Determine the index of a member in a sorted set, with scores ordered from high to low.",
         Run::Read(zrevrank);
@@ -287,12 +287,24 @@ fn zmscore(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 }
 
 fn rank(db: &View<'_>, args: &Args, show: fn(usize, usize) -> usize) -> Result<Reply, Reply> {
-    let Some(set) = db.collection::<SortedSet>(args.get(1))? else { return Ok(Reply::Null) };
-    let rank = set.score(args.get(2)).map(|score| match db.planted() {
+    let spec = lookup(args.name()).expect("it is run");
+    if args.len() > 4 || !arity_ok_in(spec, args, db.edition()) {
+        return Err(wrong_arity(spec));
+    }
+    let with_score = args.len() == 4;
+    if with_score && !args.is(3, "withscore") {
+        return Err(syntax());
+    }
+    let set = db.collection::<SortedSet>(args.get(1))?;
+    let Some((set, score)) = set.and_then(|set| Some((set, set.score(args.get(2))?))) else {
+        return Ok(if with_score { Reply::NullArray } else { Reply::Null });
+    };
+    let rank = match db.planted() {
         planted if planted.is(Mutant::RankIgnoresTies) => set.bound(score, false),
         _ => set.rank(score, args.get(2)),
-    });
-    Ok(rank.map_or(Reply::Null, |rank| Reply::int(show(rank, set.len()))))
+    };
+    let rank = Reply::int(show(rank, set.len()));
+    Ok(if with_score { Reply::Array(vec![rank, double(score)]) } else { rank })
 }
 
 fn zrank(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {

@@ -1,6 +1,6 @@
 //! What DUMP answers and RESTORE takes: a value in the form of Redis' snapshots, the version of that form, and a
-//! checksum of both. Everything that Redis 7.0 writes is read; what is written are the oldest forms, which every
-//! version reads and turns into what it likes best.
+//! checksum of both. All that Redis 7.2 writes is read, and as much of later ones; what is written are the oldest
+//! forms, which every version reads and turns into what it likes best.
 //!
 //! | file | what |
 //! | --- | --- |
@@ -19,9 +19,12 @@ mod stream;
 mod write;
 
 use crate::value::Value;
+use stdx::Edition;
 
-/// Of Redis 7.0. A payload of a later one is refused, as there.
+/// Of Redis 7.0: what is written.
 const VERSION: u16 = 10;
+/// Of Redis 8.8. A payload of a later one is refused, as there.
+const NEWEST: u16 = 14;
 const FOOTER: usize = size_of::<u16>() + size_of::<u64>();
 
 /// CRC-64 of Jones, bit by bit from the lowest one.
@@ -54,10 +57,11 @@ pub(crate) fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
 }
 
 /// What is before version and checksum, if they are right.
-pub(crate) fn open(payload: &[u8]) -> Option<&[u8]> {
+pub(crate) fn open(payload: &[u8], edition: Edition) -> Option<&[u8]> {
     let (summed, sum) = payload.split_last_chunk()?;
     let (body, version) = summed.split_last_chunk()?;
-    let known = u16::from_le_bytes(*version) <= VERSION;
+    let known =
+        u16::from_le_bytes(*version) <= if edition >= Edition::Eleventh { NEWEST } else { VERSION };
     (known && u64::from_le_bytes(*sum) == checksum(summed)).then_some(body)
 }
 
@@ -75,6 +79,11 @@ pub(crate) fn value(body: &[u8], most: usize, longest: usize) -> Option<Value> {
     from.longest = longest;
     let value = from.value()?;
     (from.is_empty() && !value.is_gone()).then_some(value)
+}
+
+/// Whether the form of such a body is known.
+pub(crate) fn is_known(body: &[u8], edition: Edition) -> bool {
+    edition >= Edition::Eleventh || !matches!(body, [20 | 21, ..])
 }
 
 /// What a snapshot has in front of a library of functions.

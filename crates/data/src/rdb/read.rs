@@ -1,5 +1,6 @@
 //! Lengths, strings, values. `None` anywhere means that the bytes are no such thing.
 
+use super::stream::Form;
 use super::{lzf, packed};
 use crate::value::{Hash, Kind, List, Set, SortedSet, Value};
 use alloc::borrow::Cow;
@@ -168,9 +169,11 @@ impl<'a> Source<'a> {
             16 => hash(&self.unpacked(packed::listpack)?),
             17 => sorted(&self.unpacked(packed::listpack)?),
             18 => self.nodes(true).map(list),
-            15 => self.stream(false),
-            19 => self.stream(true),
-            _ => None, // Modules, and what a snapshot has beside values.
+            20 => set(&self.unpacked(packed::listpack)?),
+            15 => self.stream(Form::Of5),
+            19 => self.stream(Form::Of7),
+            21 => self.stream(Form::Of72),
+            _ => None, // Modules, fields that expire, and what a snapshot has beside values.
         }
     }
 }

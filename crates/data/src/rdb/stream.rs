@@ -98,9 +98,16 @@ impl<'a> Elements<'a> {
     }
 }
 
+/// Since which version of Redis a stream is written so.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Form {
+    Of5,
+    Of7,
+    Of72,
+}
+
 impl Source<'_> {
-    /// A stream, of the form that 7.0 writes or of the one before.
-    pub(super) fn stream(&mut self, newer: bool) -> Option<Value> {
+    pub(super) fn stream(&mut self, form: Form) -> Option<Value> {
         let mut stream = Stream::default();
         for _ in 0..self.length()? {
             let first = Id::ending(&self.string()?)?;
@@ -109,7 +116,7 @@ impl Source<'_> {
         }
         let len = self.length()?;
         let mut head = Head { last: self.id()?, added: len as u64, ..Head::default() };
-        if newer {
+        if form >= Form::Of7 {
             self.id()?; // The first entry is found without it.
             (head.deleted, head.added) = (self.id()?, self.length()? as u64);
         }
@@ -117,7 +124,7 @@ impl Source<'_> {
         (stream.len() == len && newest <= head.last).then_some(())?;
         stream.set_head(head);
         for _ in 0..self.length()? {
-            self.group(&mut stream, newer)?;
+            self.group(&mut stream, form)?;
         }
         Some(stream.into_value())
     }
@@ -155,10 +162,10 @@ impl Source<'_> {
     }
 
     /// A group: how far it is, what it has to acknowledge, and which of its consumers has to.
-    fn group(&mut self, stream: &mut Stream, newer: bool) -> Option<()> {
+    fn group(&mut self, stream: &mut Stream, form: Form) -> Option<()> {
         let name = self.string()?.into_owned();
         let last = self.id()?;
-        let read = match newer {
+        let read = match form >= Form::Of7 {
             true => Some(self.length()? as u64).filter(|read| *read != UNKNOWN),
             false => stream.count_upto(last),
         };
@@ -176,6 +183,9 @@ impl Source<'_> {
             self.claim(name.len())?;
             (!stream.has_consumer(&name, &consumer)).then_some(())?;
             stream.see(&name, &consumer, self.time()?);
+            if form >= Form::Of72 {
+                self.take(8)?; // When it was last given something.
+            }
             for _ in 0..self.length()? {
                 let id = Id::ending(self.take(16)?)?;
                 let (time, count) = pending.remove(&id)?;

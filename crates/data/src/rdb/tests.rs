@@ -3,7 +3,7 @@
 use super::{checksum, dump, open, seal, value};
 use crate::tests::workload::Workload;
 use crate::{Context, Db, execute};
-use stdx::Prng;
+use stdx::{Edition, Prng};
 use wire::resp::{Args, Reply, Version};
 
 const MOST: usize = 1 << 20;
@@ -36,7 +36,21 @@ fn what_redis_dumps_is_restored() {
         let (mut db, command) = (Db::default(), command.split(' ').collect::<Args>());
         let payload = bytes(hex);
         let restore = [b"RESTORE", command.get(1), b"0", &payload].into_iter().collect();
-        assert_eq!(execute(&mut db, Context::default(), &restore), Reply::ok(), "{command:?}");
+        // An older log is applied as it was.
+        db.begin(Edition::Tenth);
+        if execute(&mut db, Context::default(), &restore) != Reply::ok() {
+            assert!(payload[payload.len() - 10] > 10, "{command:?}");
+            let as_older = seal(payload[..payload.len() - 10].to_vec());
+            let forged = [b"RESTORE", &b"forged"[..], b"0", &as_older].into_iter().collect();
+            assert_eq!(
+                execute(&mut db, Context::default(), &forged) == Reply::ok(),
+                payload[0] < 20
+            );
+            db.begin(Edition::NEWEST);
+            assert_eq!(execute(&mut db, Context::default(), &restore), Reply::ok(), "{command:?}");
+        } else {
+            assert!(payload[payload.len() - 10] <= 10, "{command:?}");
+        }
         db.check_all();
         assert_eq!(shown(execute(&mut db, Context::default(), &command)), *expected);
     }
@@ -59,7 +73,7 @@ fn what_is_dumped_comes_back_the_same() {
     for seed in 0..20 {
         values(seed).each(|key, entry| {
             let payload = dump(&entry.value);
-            let back = value(open(&payload).unwrap(), usize::MAX, usize::MAX);
+            let back = value(open(&payload, Edition::NEWEST).unwrap(), usize::MAX, usize::MAX);
             let back = back.unwrap_or_else(|| panic!("seed {seed}: {key:?} is not restored"));
             back.check();
             assert_eq!(dump(&back).len(), payload.len(), "seed {seed}: {key:?}");
@@ -81,10 +95,10 @@ fn damaged_payloads_are_refused_or_read_within_bounds() {
     let mut bodies: Vec<Vec<u8>> = golden.step_by(3).map(bytes).collect();
     values(2).each(|_, entry| bodies.push(dump(&entry.value)));
     for body in &mut bodies {
-        assert!(open(body).is_some());
+        assert!(open(body, Edition::NEWEST).is_some());
         let last = body.len() - super::FOOTER - 1;
         body[last] ^= 1;
-        assert!(open(body).is_none(), "its checksum is another's");
+        assert!(open(body, Edition::NEWEST).is_none(), "its checksum is another's");
         body[last] ^= 1;
         body.truncate(body.len() - super::FOOTER);
     }
@@ -121,12 +135,17 @@ fn what_would_unfold_too_far_is_refused() {
         seal(body)
     };
     let len = 1 + 20_000 * 264;
-    let unfolds = |longest| value(open(&bomb(len)).unwrap(), 2 * len as usize, longest).is_some();
+    let unfolds = |longest| {
+        value(open(&bomb(len), Edition::NEWEST).unwrap(), 2 * len as usize, longest).is_some()
+    };
     assert!(unfolds(len as usize) && !unfolds(len as usize - 1));
     for (len, most) in
         [(len, MOST), (200 << 20, MOST), (len - 1, usize::MAX), (len + 1, usize::MAX)]
     {
-        assert!(value(open(&bomb(len)).unwrap(), most, most).is_none(), "{len} of {most}");
+        assert!(
+            value(open(&bomb(len), Edition::NEWEST).unwrap(), most, most).is_none(),
+            "{len} of {most}"
+        );
     }
 }
 

@@ -299,7 +299,7 @@ pub fn dump<'a>(libraries: impl Iterator<Item = &'a Library>) -> Vec<u8> {
 pub fn restore(payload: &[u8]) -> Result<Vec<(String, Library)>, Reply> {
     /// What they may have together, unfolded.
     const MOST: usize = 16 << 20;
-    let body = rdb::open(payload)
+    let body = rdb::open(payload, stdx::Edition::NEWEST)
         .ok_or_else(|| Reply::err("ERR DUMP payload version or checksum are wrong"))?;
     let codes = rdb::codes(body, MOST)
         .ok_or_else(|| Reply::err("ERR given payload has no functions, or something else"))?;

@@ -4,7 +4,7 @@ use super::convert::{error, value};
 use super::ending::Ending;
 use super::library::{Registry, named_length};
 use super::{Access, Budget, Caller, Reach, publishes};
-use crate::spec::{Group, Run, Spec, arity_ok, keys, lookup};
+use crate::spec::{Group, Run, Spec, arity_ok_in, keys, lookup};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use lua::{Fault, Heap, Host, Value};
@@ -148,7 +148,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if spec.has("noscript") || matches!(spec.group, Group::Scripting | Group::Cluster) {
             return Err("ERR This Redis command is not allowed from script".into());
         }
-        if !arity_ok(spec, args) {
+        if !arity_ok_in(spec, args, self.edition) {
             return Err("ERR Wrong number of args calling Redis command from script".into());
         }
         if self.edition.is_strict() && args.iter().any(|word| word.len() > self.max_value) {
@@ -319,7 +319,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         let Some(caller) = &self.caller else { return Ok(Value::Bool(true)) };
         let args = command(given)?;
         let spec = known(&args).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
-        if !arity_ok(spec, &args) {
+        if !arity_ok_in(spec, &args, self.edition) {
             return Err("ERR Wrong number of args for redis.acl_check_cmd()");
         }
         Ok(Value::Bool((caller.permit)(spec, &args).is_ok()))

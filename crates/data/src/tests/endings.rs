@@ -194,3 +194,27 @@ fn neither_keys_nor_watches_nor_listeners_nor_snapshots_see_what_was_taken_back(
     assert_eq!((0..40).find(|seed| leaves_a_trace(*seed, Planted::NONE)), None);
     assert!(leaves_a_trace(0, Planted::one(Mutant::TellWhatIsUndone)));
 }
+
+#[test]
+fn a_rank_comes_with_its_score_from_the_eleventh_edition_on() {
+    let mut db = Db::default();
+    run(&mut db, at(1, 1), "ZADD z 1 a 2.5 m");
+    let mut ask = |edition, line: &str| {
+        db.begin(edition);
+        execute(&mut db, at(2, 2), &args(line))
+    };
+    let both = Reply::Array(vec![Reply::Int(0), Reply::Double("2.5".into())]);
+    assert_eq!(ask(Edition::Eleventh, "ZREVRANK z m WITHSCORE"), both);
+    assert_eq!(ask(Edition::Eleventh, "ZRANK z x WITHSCORE"), Reply::NullArray);
+    assert_eq!(error(ask(Edition::Eleventh, "ZRANK z m WITHSCORES")), "ERR syntax error");
+    for (line, refusal) in [
+        ("ZRANK z m WITHSCORE", "ERR wrong number of arguments for 'zrank'"),
+        (
+            "EVAL return(redis.call('zrank','z','m','withscore')) 0",
+            "ERR Wrong number of args calling",
+        ),
+    ] {
+        assert!(error(ask(Edition::Tenth, line)).starts_with(refusal), "{line}");
+        assert_eq!(error(ask(Edition::Eleventh, line)), "");
+    }
+}

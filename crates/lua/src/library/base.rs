@@ -279,5 +279,8 @@ fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     if to.saturating_sub(from) >= UNPACKED as i64 {
         return Err(Fault::Text("too many results to unpack".into()));
     }
+    if table.is_sparse() && vm.edition >= stdx::Edition::Eleventh {
+        vm.spend((from..=to).count())?;
+    }
     Ok((from..=to).map(|place| table.get(&Value::Number(place as f64))).collect())
 }

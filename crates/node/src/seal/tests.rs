@@ -135,6 +135,7 @@ fn each_level_writes_the_edition_that_its_nodes_read() {
         (27, 0x46),
         (28, 0x47),
         (29, 0x48),
+        (30, 0x49),
     ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };

@@ -334,3 +334,8 @@ fn a_transaction_changes_its_node_and_its_user_only_if_it_is_executed() {
     assert_eq!(changed(&mut trio), [true; 3]);
     assert!(trio.run(1, 1, &["ACL LOG 1"]).contains("lua $6 object $1 b $8 username $1 u"));
 }
+
+#[test]
+fn rules_may_name_commands_of_redis_that_are_not_served() {
+    assert!(line("+@all -debug -flushall (+psync)").contains("+@all -debug -flushall ("));
+}

@@ -5,6 +5,9 @@ use stdx::Bytes;
 
 const HASH: &str = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
 const UNKNOWN: &str = "Unknown command or category name in ACL";
+/// Commands of Redis that rules written for it may name.
+const NOT_SERVED: &str = "bgrewriteaof bgsave debug failover lolwut module move pfdebug pfselftest psync replconf \
+                          replicaof restore-asking role save shutdown slaveof swapdb sync waitaof";
 const ALL_KEYS: &str = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have \
                         any effect. Try 'resetkeys' to start with an empty list of patterns";
 const ALL_CHANNELS: &str = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not \
@@ -253,6 +256,9 @@ fn digest(text: &[u8]) -> Result<String, &'static str> {
 
 /// Whether this is a command, one with a subcommand (`client|kill`), or with a first argument (`select|0`).
 fn is_command(what: &str) -> Result<bool, &'static str> {
+    if NOT_SERVED.split(' ').any(|name| name == what) {
+        return Ok(true);
+    }
     let Some((name, sub)) = what.split_once('|') else {
         return Ok(data::lookup(what.as_bytes()).is_some());
     };
