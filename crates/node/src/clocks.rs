@@ -5,7 +5,7 @@
 //! up to the time that both were under way (Cristian, *Probabilistic Clock Synchronization*, 1989).
 //!
 //! A clock may be off by `Now::wall_error`, so two that are right differ by twice that at most. Whoever differs by more
-//! from a majority of the cluster is wrong itself. Until that is over, it
+//! from most of the nodes that run, itself among them, is wrong. Until that is over, it
 //! - goes by the time of that majority if it has one, also once it has fallen silent: an election may choose this node
 //!   all the same;
 //! - leads nothing that another can lead (`leaders`): leases, the time stamps of a log and what expires by them rest on
@@ -55,7 +55,7 @@ struct Peer {
     ahead: i64,
     /// What it showed, if that was not long on its way.
     showed: Option<WallClock>,
-    /// It may have been within a step of the clock here, and no nearer to what is believed in its place.
+    /// It was within a leap of the clock here, and no nearer to what is believed in its place.
     is_near: bool,
 }
 
@@ -165,18 +165,14 @@ impl Clocks {
         self.off.or(self.leapt()).or_else(|| self.contradicted(now))
     }
 
-    /// By how much it is ahead of another, while it is unconfirmed and most of those that are known differ: by a step
-    /// if that was measured, else by a leap, since a greeting may have been long on its way.
+    /// By how much it is ahead of another, while it is unconfirmed and half of all that are known differ by a leap.
     fn contradicted(&self, now: Now) -> Option<i64> {
         if self.is_confirmed {
             return None;
         }
-        let differs = |(node, told): (&NodeId, &(WallClock, Instant))| {
-            let ahead = now.wall.0.wrapping_sub(count_on(now, *told)).cast_signed();
-            let measured = self.peers.get(node).map_or(0, |peer| peer.ahead.unsigned_abs());
-            (measured > step(now) || ahead.saturating_abs() > micros(LEAP)).then_some(ahead)
-        };
-        let far: Vec<i64> = self.told.iter().filter_map(differs).collect();
+        let ahead = |told| now.wall.0.wrapping_sub(count_on(now, told)).cast_signed();
+        let all = self.told.values().copied().map(ahead);
+        let far: Vec<i64> = all.filter(|it| it.saturating_abs() > micros(LEAP)).collect();
         far.first().copied().filter(|_| 2 * far.len() > self.told.len())
     }
 
@@ -230,8 +226,7 @@ impl Clocks {
             if least > 0 { least } else { most.min(0) }
         });
         let from_believed = least.saturating_add(self.withheld).saturating_abs();
-        let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed)
-            && round.map_or(least, |_| ahead).unsigned_abs() <= step(now);
+        let is_near = least.saturating_abs() <= micros(LEAP).min(from_believed);
         let showed =
             round.filter(|it| micros(*it).unsigned_abs() <= step(now)).and(Some(reading.wall));
         self.peers
@@ -251,7 +246,8 @@ impl Clocks {
         let mut others: Vec<i64> = self.peers.values().map(|peer| peer.ahead).collect();
         others.retain(|ahead| ahead.saturating_abs() > allowed(now));
         others.sort_unstable();
-        (2 * others.len() > nodes).then(|| others[others.len() / 2].saturating_neg())
+        let heard = nodes.min(self.peers.len() + 1);
+        (2 * others.len() > heard).then(|| others[others.len() / 2].saturating_neg())
     }
 
     /// Whether a peer's clock is wrong, as far as this node can tell: not if its own is.

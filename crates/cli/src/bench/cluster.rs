@@ -259,7 +259,7 @@ impl Cluster {
     /// Who leads `default`, in its own opinion.
     pub(crate) fn leader(&self) -> Result<usize, Failure> {
         let opinion = |node: usize| {
-            let mut client = Client::connect(&self.addresses()[node], &Login::default()).ok()?;
+            let mut client = Client::connect(&self.addresses()[node], &Login::by(None)).ok()?;
             let Reply::Map(rows) = client.ask(&["KEYSPACE", "SHOW", "default"]).ok()? else {
                 return None;
             };

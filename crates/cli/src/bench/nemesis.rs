@@ -136,7 +136,7 @@ fn end_by_full_disk(cluster: &mut Cluster, node: usize) -> Result<(), Failure> {
     let other = (node + 1) % cluster.len();
     let address = cluster.addresses()[other].clone();
     let value = vec![b'x'; FILLER];
-    let mut client = Client::connect(&address, &Login::default())?;
+    let mut client = Client::connect(&address, &Login::by(None))?;
     let ended = loop {
         if let Some(ended) = cluster.ended(node)? {
             break ended;
@@ -146,7 +146,7 @@ fn end_by_full_disk(cluster: &mut Cluster, node: usize) -> Result<(), Failure> {
         }
         // Some fail while the leader changes: only what is written counts.
         if client.answer(&[b"SET", b"filler", &value]).is_err() {
-            client = Client::connect(&address, &Login::default())?;
+            client = Client::connect(&address, &Login::by(None))?;
         }
     };
     let said = cluster.said(node);

@@ -299,8 +299,9 @@ impl Waiters {
             at += 1;
             let lines = self.by_key.get_key_value(&key[..]).filter(|(key, _)| asked.insert(*key));
             // Who moves an element is of no consumer group.
-            for place in lines.and_then(|(_, lines)| lines.get(&None)).into_iter().flatten() {
-                if self.movers.contains(place) && served.insert(place) {
+            let Some(line) = lines.and_then(|(_, lines)| lines.get(&None)) else { continue };
+            for place in line.intersection(&self.movers) {
+                if served.insert(place) {
                     keys.extend(data::command_keys(&self.queue[place].args).map(<[u8]>::to_vec));
                 }
             }

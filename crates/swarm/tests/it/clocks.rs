@@ -398,9 +398,8 @@ fn a_short_step_ahead_frees_no_lock_and_wins_no_write() {
     }
 }
 
-/// Two of five contradict it, which is no majority; but none confirms it either.
 #[test]
-fn a_clock_that_starts_some_seconds_off_is_confirmed_by_nobody() {
+fn a_clock_that_starts_some_seconds_off_is_outvoted_by_the_nodes_that_run() {
     for by in [20_000_000, -20_000_000] {
         let mut cluster = Cluster::with_expiries();
         let wrong = cluster.leader();
@@ -410,6 +409,9 @@ fn a_clock_that_starts_some_seconds_off_is_confirmed_by_nobody() {
         cluster.pass(Duration::from_secs(10));
         assert!(cluster.ask(wrong, "SET last:k w").starts_with("-CLUSTERDOWN the clock"), "{by}");
         assert_ne!(cluster.leader(), wrong);
+        for node in (1..=3).map(NodeId) {
+            assert_eq!(cluster.knows_itself_wrong(node), node == wrong);
+        }
         cluster.world.apply(&Fault::ClockJump(wrong, -by));
         cluster.pass(Duration::from_secs(10));
         assert!(!cluster.ask(wrong, "SET last:k w").contains("the clock"), "{by}");

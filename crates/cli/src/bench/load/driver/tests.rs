@@ -30,7 +30,7 @@ fn rules(end: u64) -> Rules {
         requests: u64::MAX,
         pipeline: 1,
         patience: 6_000 * MS,
-        login: Login::default(),
+        login: Login::by(None),
     }
 }
 
