@@ -14,6 +14,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use core::cell::{OnceCell, RefCell};
 use core::fmt;
+use stdx::Edition;
 
 /// Bytes of texts and their code as a script is charged them, up to twice as many in fact; the oldest go first.
 pub(crate) const KEPT: usize = 16 << 20;
@@ -49,6 +50,8 @@ impl Drop for Libraries {
 
 #[derive(Default)]
 struct Compiled {
+    /// Whose prices these have.
+    edition: Edition,
     by_text: BTreeMap<Rc<[u8]>, Code>,
     by_age: VecDeque<Rc<[u8]>>,
     bytes: usize,
@@ -82,8 +85,11 @@ impl Cache {
     }
 
     /// The code of a text, unless that is too long or too hard, no script, or takes `steps` or more to compile.
-    pub(crate) fn code(&self, text: &[u8], steps: u64) -> Option<Code> {
+    pub(crate) fn code(&self, text: &[u8], steps: u64, edition: Edition) -> Option<Code> {
         let mut compiled = self.0.compiled.borrow_mut();
+        if compiled.edition != edition {
+            *compiled = Compiled { edition, ..Compiled::default() };
+        }
         if let Some(code) = compiled.by_text.get(text) {
             return (code.steps < steps).then(|| code.clone());
         }
@@ -92,7 +98,7 @@ impl Cache {
         }
         let steps = steps.min(HARDEST);
         let (heap, mut left) = (Heap::new(usize::MAX), steps);
-        let proto = compile(&heap, "", text, Some(&mut left)).ok()?;
+        let proto = compile(&heap, "", text, &mut left, edition).ok()?;
         let code = Code { proto, steps: steps - left, bytes: heap.live() };
         compiled.keep(text.into(), code.clone());
         Some(code)

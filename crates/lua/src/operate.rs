@@ -48,7 +48,7 @@ impl Vm<'_> {
     /// Pays for looking a key up once more. The first time is how methods are found, and was paid with the operation.
     fn refer(&mut self, nth: usize, key: &Value) -> Result<(), Fault> {
         let len = if let Value::String(text) = key { text.len() } else { 0 };
-        if nth == 0 { Ok(()) } else { self.surcharge(1 + len / 64) }
+        if nth == 0 { Ok(()) } else { self.surcharge(1 + len / 64).and_then(|()| self.toll(2, 0)) }
     }
 
     /// `value[key]`

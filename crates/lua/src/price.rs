@@ -93,6 +93,16 @@ impl Vm<'_> {
         if self.edition >= Edition::Sixth { self.spend(steps) } else { Ok(()) }
     }
 
+    /// Pays for what was free before the eleventh edition, and needs room for `bytes` from then on.
+    #[inline]
+    pub(crate) fn toll(&mut self, steps: usize, bytes: usize) -> Result<(), Fault> {
+        if self.edition < Edition::Eleventh || steps == 0 && bytes == 0 {
+            return Ok(());
+        }
+        self.spend(steps)?;
+        self.room(bytes)
+    }
+
     /// As [`Value::to_number`]. More digits than any number needs may take arithmetic on long integers to round.
     #[inline]
     pub(crate) fn number(&mut self, value: &Value) -> Result<Option<f64>, Fault> {
@@ -105,16 +115,29 @@ impl Vm<'_> {
             } else {
                 1 + text.len().min(LONGEST) / 16
             })?;
+            self.toll(number.map_or(0, |_| rounding(text)), 0)?;
         }
         Ok(number)
     }
 
     /// Pays for making text of a value, if it is a number: by how far that is from 1, unless it is a usual integer.
     pub(crate) fn spell(&mut self, value: &Value) -> Result<(), Fault> {
-        match *value {
-            Value::Number(it) if it.abs() < 1e14 && libm::trunc(it) == it => self.surcharge(1),
-            Value::Number(it) => self.surcharge(8 + libm::frexp(it).1.unsigned_abs() as usize / 8),
-            _ => Ok(()),
-        }
+        spelling(value).map_or(Ok(()), |steps| self.surcharge(steps))
     }
+}
+
+/// See [`Vm::spell`].
+pub(crate) fn spelling(value: &Value) -> Option<usize> {
+    let Value::Number(it) = *value else { return None };
+    let is_usual = it.abs() < 1e14 && libm::trunc(it) == it;
+    Some(if is_usual { 1 } else { 8 + libm::frexp(it).1.unsigned_abs() as usize / 8 })
+}
+
+/// For the numbers in a text that have more digits than 64 bits hold: to round one may take 10 us.
+pub(crate) fn rounding(text: &[u8]) -> usize {
+    let is_long = |run: &&[u8]| {
+        let digits = run.iter().filter(|byte| **byte != b'.');
+        digits.skip_while(|digit| **digit == b'0').nth(19).is_some()
+    };
+    256 * text.split(|byte| !byte.is_ascii_digit() && *byte != b'.').filter(is_long).count()
 }

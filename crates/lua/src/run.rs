@@ -83,7 +83,7 @@ impl Vm<'_> {
                 let value = self.pop();
                 self.length(&value)?
             }
-            Op::Closure(nth) => self.closure(nth),
+            Op::Closure(nth) => self.closure(nth)?,
             op => return self.act(op),
         };
         self.operands.push(value);
@@ -166,6 +166,12 @@ impl Vm<'_> {
                 let Some(Value::Table(table)) = self.operands.last() else {
                     unreachable!("the table")
                 };
+                let table = table.clone();
+                if table.len() != before as usize {
+                    self.toll(3 * count, 64 * count)?;
+                } else if table.is_sparse() {
+                    self.toll(count, 0)?;
+                }
                 table.fill(before as usize, values, self.edition);
             }
             op => return self.repeat(op),
@@ -236,8 +242,9 @@ impl Vm<'_> {
         self.enter(2, want)
     }
 
-    fn closure(&mut self, nth: u32) -> Value {
+    fn closure(&mut self, nth: u32) -> Result<Value, Fault> {
         let proto = Rc::clone(&self.frame.closure.proto.functions[nth as usize]);
+        self.toll(proto.captures.len() / 2, 0)?;
         let capture = |capture: &Capture| match capture {
             Capture::Upvalue(at) => Rc::clone(&self.frame.closure.upvalues[usize::from(*at)]),
             Capture::Local(at) => {
@@ -251,7 +258,7 @@ impl Vm<'_> {
             }
         };
         let upvalues = proto.captures.iter().map(capture).collect();
-        Value::Function(Rc::new(Closure::new(&self.heap, proto, upvalues)))
+        Ok(Value::Function(Rc::new(Closure::new(&self.heap, proto, upvalues))))
     }
 
     fn local(&self, at: u16) -> Value {

@@ -95,6 +95,15 @@ fn position(key: f64, len: usize) -> Option<usize> {
     (place as f64 == key && place >= 1 && place <= len + 1).then(|| place - 1)
 }
 
+/// A map that is emptied would keep its node, which is not counted.
+fn take<K: Ord>(map: &mut BTreeMap<K, Value>, key: &K) -> Option<Value> {
+    let taken = map.remove(key);
+    if map.is_empty() {
+        *map = BTreeMap::new();
+    }
+    taken
+}
+
 impl Fields {
     fn get(&self, key: &Value) -> Value {
         let found = match key {
@@ -114,7 +123,7 @@ impl Fields {
     fn set(&mut self, key: &Value, value: Value) -> Option<Value> {
         let nil = matches!(value, Value::Nil);
         match key {
-            Value::String(name) if nil => self.named.remove(name),
+            Value::String(name) if nil => take(&mut self.named, name),
             Value::String(name) => match self.named.get_mut(name) {
                 Some(old) => Some(core::mem::replace(old, value)),
                 None => self.named.insert(name.clone(), value),
@@ -139,7 +148,7 @@ impl Fields {
     fn set_other(&mut self, key: &Value, value: Value) -> Option<Value> {
         let key = Other::of(key);
         match value {
-            Value::Nil => self.others.remove(&key),
+            Value::Nil => take(&mut self.others, &key),
             value => self.others.insert(key, value),
         }
     }

@@ -168,8 +168,18 @@ impl<'h> Vm<'h> {
 
     /// Runs a script, which errors call `chunk`; its first result.
     pub fn run(&mut self, chunk: &str, source: &[u8]) -> Result<Value, Failure> {
-        self.chunk = chunk.into();
         let kept = self.load_kept(source);
+        self.run_code(kept, chunk, source)
+    }
+
+    /// The same, with code that was `kept` or else its own.
+    pub(crate) fn run_code(
+        &mut self,
+        kept: Option<Value>,
+        chunk: &str,
+        source: &[u8],
+    ) -> Result<Value, Failure> {
+        self.chunk = chunk.into();
         let function =
             kept.map_or_else(|| self.load(chunk, source), Ok).map_err(|fault| match fault {
                 Fault::Text(text) => Failure::Syntax(text),
@@ -195,7 +205,10 @@ impl<'h> Vm<'h> {
     fn load_kept(&mut self, source: &[u8]) -> Option<Value> {
         let steps = self.steps.checked_sub(source.len() as u64);
         let steps = steps.filter(|left| *left > 0 && self.edition >= Edition::Ninth)?;
-        let code = self.cache.code(source, steps).filter(|code| self.heap.has_room(code.bytes))?;
+        let code = self
+            .cache
+            .code(source, steps, self.edition)
+            .filter(|code| self.heap.has_room(code.bytes))?;
         self.steps = steps - code.steps;
         self.heap.charge(code.bytes);
         Some(Value::Function(Rc::new(Closure::new(&self.heap, code.proto, Vec::new()))))
@@ -204,12 +217,7 @@ impl<'h> Vm<'h> {
     /// Makes a function of a script.
     pub(crate) fn load(&mut self, chunk: &str, source: &[u8]) -> Result<Value, Fault> {
         self.spend(source.len())?;
-        let proto = match compile(
-            &self.heap,
-            chunk,
-            source,
-            self.edition.is_strict().then_some(&mut self.steps),
-        ) {
+        let proto = match compile(&self.heap, chunk, source, &mut self.steps, self.edition) {
             Err(_) if self.edition.is_strict() && self.steps == 0 => return Err(self.exhausted()),
             proto => proto.map_err(Fault::Text)?,
         };
@@ -244,6 +252,7 @@ impl<'h> Vm<'h> {
         {
             return Err(Fault::Text(format!("attempt to call a {} value", function.kind())));
         }
+        self.toll(args.len() / 8, 0)?;
         self.nested += 1;
         let depth = self.callers.len();
         let count = args.len();
@@ -362,6 +371,7 @@ impl<'h> Vm<'h> {
             return Err(Fault::Text("stack overflow".into()));
         }
         let parameters = usize::from(closure.proto.parameters);
+        self.toll(parameters / 8, 0)?;
         let from = self.operands.len() - count;
         let mut varargs = Vec::new();
         if count > parameters {
@@ -402,6 +412,9 @@ impl<'h> Vm<'h> {
             self.many = count;
             return;
         }
+        if self.edition >= Edition::Eleventh {
+            self.steps = self.steps.saturating_sub(u64::from(want) / 8);
+        }
         let base = self.operands.len() - count;
         self.operands.resize(base + usize::from(want), Value::Nil);
     }
@@ -410,8 +423,7 @@ impl<'h> Vm<'h> {
 /// What is wrong with a text that is no script.
 pub fn check(chunk: &str, source: &[u8], mut limits: Limits) -> Result<(), String> {
     let heap = Heap::new(limits.bytes);
-    compile(&heap, chunk, source, limits.edition.is_strict().then_some(&mut limits.steps))
-        .map(|_| ())
+    compile(&heap, chunk, source, &mut limits.steps, limits.edition).map(|_| ())
 }
 
 fn line_of(frame: &Frame) -> u32 {

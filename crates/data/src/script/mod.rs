@@ -31,7 +31,7 @@ use redis::Redis;
 use stdx::Edition;
 use wire::resp::{Args, Reply};
 
-/// Its own steps take a second or so at most, and less than a node may be silent for. For its calls see `work`.
+/// Its own steps take a second or so, and a few where a price is low. For its calls see `work`.
 const LIMITS: Limits = Limits { steps: 20_000_000, bytes: 64 << 20, edition: Edition::NEWEST };
 /// What errors call a script.
 const CHUNK: &str = "user_script";

@@ -336,6 +336,10 @@ fn command(given: &[Value]) -> Result<Args, &'static str> {
         return Err("ERR the arguments of this call are longer than a script's memory");
     }
     let words = given.iter().map(|value| match value {
+        // The same text, many times as fast; but for the sign of a zero.
+        Value::Number(it) if (1.0..1e14).contains(&it.abs()) && *it as i64 as f64 == *it => {
+            Ok(Cow::Owned((*it as i64).to_string().into_bytes()))
+        }
         Value::Number(number) => Ok(Cow::Owned(lua::general(*number, 17, false).into_bytes())),
         Value::String(text) => Ok(Cow::Borrowed(&**text)),
         _ => Err("ERR Lua redis lib command arguments must be strings or integers"),

@@ -12,26 +12,44 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use lex::{Lexer, Token, Wrong};
 use scope::Function;
+use stdx::Edition;
 
 /// How deep blocks, functions and expressions may lie within each other.
 const LEVELS: usize = 150;
 /// About what is kept of a token, in bytes: operations, their lines, and what errors call their operands.
 const TOKEN: usize = 64;
 
-/// Compiles a script; an error says where it is. With `steps` it pays from them, and the code counts in the heap.
+/// Compiles a script; an error says where it is. In a strict edition it pays from `steps`, and the code counts
+/// in the heap.
 pub(crate) fn compile(
     heap: &Heap,
     chunk: &str,
     source: &[u8],
-    steps: Option<&mut u64>,
+    steps: &mut u64,
+    edition: Edition,
 ) -> Result<Rc<Proto>, String> {
     let mut lexer = Lexer::new(source);
     let token = lexer.next().map_err(|wrong| place(chunk, 1, wrong, "<eof>"))?;
     let line = lexer.line;
     let (ahead, functions, level) = (None, Vec::new(), 0);
-    let mut compiler =
-        Compiler { heap, steps, chunk, lexer, token, now: line, line, ahead, functions, level };
+    let steps = edition.is_strict().then_some(steps);
+    let mut compiler = Compiler {
+        heap,
+        steps,
+        edition,
+        chunk,
+        lexer,
+        token,
+        now: line,
+        line,
+        ahead,
+        functions,
+        level,
+    };
     compiler.open(true);
+    if edition >= Edition::Eleventh {
+        compiler.pay(crate::price::rounding(source), 0)?;
+    }
     compiler.block()?;
     if compiler.token != Token::End {
         return Err(compiler.expected("<eof>"));
@@ -49,6 +67,7 @@ type Done = Result<(), String>;
 struct Compiler<'a> {
     heap: &'a Heap,
     steps: Option<&'a mut u64>,
+    edition: Edition,
     chunk: &'a str,
     lexer: Lexer<'a>,
     token: Token,

@@ -78,7 +78,8 @@ impl Compiler<'_> {
 
     fn resolve_in(&mut self, nth: usize, name: &str) -> Result<Place, String> {
         let known = self.functions[nth].locals.len() + self.functions[nth].upvalues.len();
-        self.pay(known * (1 + name.len() / 64) / 16, 0)?;
+        let is_dear = self.edition >= stdx::Edition::Eleventh;
+        self.pay(known * (1 + name.len() / 64) / 16 + usize::from(is_dear) * (1 + known / 16), 0)?;
         let function = &self.functions[nth];
         if let Some(local) = function.locals.iter().rposition(|local| &**local == name) {
             return Ok(Place::Local(local as u16));

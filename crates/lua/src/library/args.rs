@@ -37,7 +37,12 @@ pub(super) fn is_none(args: &[Value], i: usize) -> bool {
     args.get(i).is_none_or(Value::is_nil)
 }
 
-pub(super) fn text(args: &[Value], i: usize) -> Result<Cow<'_, [u8]>, Fault> {
+pub(super) fn text<'a>(
+    vm: &mut Vm<'_>,
+    args: &'a [Value],
+    i: usize,
+) -> Result<Cow<'a, [u8]>, Fault> {
+    vm.toll(args.get(i).and_then(crate::price::spelling).unwrap_or(0), 0)?;
     args.get(i).and_then(Value::to_bytes).ok_or_else(|| wrong(args, i, "string"))
 }
 

@@ -50,14 +50,16 @@ fn absent(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
     Err(Fault::Text(format!("Script attempted to access nonexistent global variable '{name}'")))
 }
 
-fn assert(_: &mut Vm<'_>, given: Vec<Value>) -> Results {
+fn assert(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     if args::any(&given, 0)?.is_true() {
         return Ok(given);
     }
     if args::is_none(&given, 1) {
         return Err(Fault::Text("assertion failed!".into()));
     }
-    Err(Fault::Text(String::from_utf8_lossy(&args::text(&given, 1)?).into_owned()))
+    let text = args::text(vm, &given, 1)?;
+    vm.toll(0, 3 * text.len())?; // A byte that is no UTF-8 becomes three.
+    Err(Fault::Text(String::from_utf8_lossy(&text).into_owned()))
 }
 
 /// There is nothing to collect, and how much is in use is no business of a script's.
@@ -122,8 +124,8 @@ fn ipairs_next(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 }
 
 fn load_string(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let source = args::text(&given, 0)?;
-    let name = if args::is_none(&given, 1) { source.clone() } else { args::text(&given, 1)? };
+    let source = args::text(vm, &given, 0)?;
+    let name = if args::is_none(&given, 1) { source.clone() } else { args::text(vm, &given, 1)? };
     let first = name.split(|byte| *byte == b'\n').next().unwrap_or_default();
     vm.read(first.len())?;
     let first = String::from_utf8_lossy(first);
@@ -144,6 +146,7 @@ fn load(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let mut source = Vec::new();
     loop {
         let piece = vm.call(function, Vec::new())?.into_iter().next().unwrap_or(Value::Nil);
+        vm.toll(crate::price::spelling(&piece).unwrap_or(0), 0)?;
         match piece.to_bytes() {
             Some(piece) if !piece.is_empty() => {
                 vm.spend(piece.len())?; // The heap does not know of it, and `function` may load, too.
@@ -228,7 +231,7 @@ fn to_number(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     }
     let base = u32::try_from(base).ok().filter(|base| (2..=36).contains(base));
     let base = base.ok_or_else(|| Fault::Argument(2, "base out of range".into()))?;
-    let text = args::text(&given, 0)?;
+    let text = args::text(vm, &given, 0)?;
     vm.read(text.len())?;
     let text = core::str::from_utf8(&text)
         .unwrap_or("?")
@@ -279,8 +282,6 @@ fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     if to.saturating_sub(from) >= UNPACKED as i64 {
         return Err(Fault::Text("too many results to unpack".into()));
     }
-    if table.is_sparse() && vm.edition >= stdx::Edition::Eleventh {
-        vm.spend((from..=to).count())?;
-    }
+    vm.toll(if table.is_sparse() { (from..=to).count() } else { 0 }, 0)?;
     Ok((from..=to).map(|place| table.get(&Value::Number(place as f64))).collect())
 }

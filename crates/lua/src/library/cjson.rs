@@ -135,7 +135,7 @@ fn decode(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     if given.len() != 1 {
         return Err(Fault::Argument(1, "expected 1 argument".into()));
     }
-    let text = args::text(&given, 0)?;
+    let text = args::text(vm, &given, 0)?;
     if text.len() > 1 && (text[0] == 0 || text[1] == 0) {
         return fail("JSON parser does not support UTF-16 or UTF-32");
     }
@@ -218,6 +218,7 @@ impl Reader<'_, '_> {
                 let ends = |byte: &u8| !byte.is_ascii_alphanumeric() && !b"+-.".contains(byte);
                 let length = rest.iter().position(ends).unwrap_or(rest.len());
                 self.at += length;
+                self.vm.toll(crate::price::rounding(&rest[..length]), 0)?;
                 let number = if first == &b'+' { None } else { number::parse(&rest[..length]) };
                 number.map_or(Token::Wrong("invalid token"), Token::Number)
             }
@@ -325,6 +326,7 @@ impl Reader<'_, '_> {
         }
         loop {
             values.push(self.value(token, depth + 1)?);
+            self.vm.toll(0, 16 * values.len())?;
             match self.token()? {
                 Token::Sign(b']') => return Ok(Value::Table(self.heap.list(values))),
                 Token::Sign(b',') => token = self.token()?,

@@ -133,7 +133,7 @@ fn write_table(
 
 /// Up to `limit` values, from the offset that may follow; before them where to go on, if that is told, -1 at the end.
 fn unpack(vm: &mut Vm<'_>, given: &[Value], limit: usize, tells: bool) -> Results {
-    let text = args::text(given, 0)?;
+    let text = args::text(vm, given, 0)?;
     let offset = if tells {
         args::integer_or(vm, given, if limit == 1 && given.len() < 3 { 1 } else { 2 }, 0)?
     } else {

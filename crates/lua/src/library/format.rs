@@ -22,7 +22,7 @@ pub(super) fn format(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 }
 
 fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
-    let template = args::text(given, 0)?;
+    let template = args::text(vm, given, 0)?;
     let (mut rest, mut next) = (&template[..], 1);
     while let Some((byte, after)) = rest.split_first() {
         rest = after;
@@ -136,9 +136,10 @@ impl Directive {
             b'G' => number(|value, this, precision| general(value, precision, this.alternate))?
                 .to_ascii_uppercase(),
             b'q' | b's' => {
-                let text = args::text(given, i)?;
+                let text = args::text(vm, given, i)?;
                 vm.spell(&given[i])?;
                 if letter == b'q' {
+                    vm.toll(0, text.len() + 3 * text.iter().filter(|byte| **byte == 0).count())?;
                     return Ok(quoted(&text));
                 }
                 text[..text.len().min(self.precision.unwrap_or(usize::MAX))].to_vec()

@@ -17,7 +17,7 @@ pub(super) static ALL: &[(&str, Run)] = &[
     ("gmatch", gmatch),
     ("", gmatch_next),
     ("gsub", gsub),
-    ("len", |_, given| number(args::text(&given, 0)?.len() as f64)),
+    ("len", |vm, given| number(args::text(vm, &given, 0)?.len() as f64)),
     ("lower", |vm, given| change(vm, &given, |text| text.to_ascii_lowercase())),
     ("match", |vm, given| search(vm, &given, false)),
     ("rep", repeat),
@@ -29,7 +29,7 @@ pub(super) static ALL: &[(&str, Run)] = &[
 const GMATCH_NEXT: Value = Value::Native(1, 6);
 
 fn change(vm: &mut Vm<'_>, given: &[Value], changed: fn(&[u8]) -> Vec<u8>) -> Results {
-    let text = args::text(given, 0)?;
+    let text = args::text(vm, given, 0)?;
     vm.room(text.len())?;
     one(vm.string(changed(&text))?)
 }
@@ -48,13 +48,13 @@ fn part(text: &[u8], from: i64, to: i64) -> &[u8] {
 }
 
 fn sub(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let text = args::text(&given, 0)?;
+    let text = args::text(vm, &given, 0)?;
     let part = part(&text, args::integer(vm, &given, 1)?, args::integer_or(vm, &given, 2, -1)?);
     one(vm.string(part.to_vec())?)
 }
 
 fn byte(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let text = args::text(&given, 0)?;
+    let text = args::text(vm, &given, 0)?;
     let from = args::integer_or(vm, &given, 1, 1)?;
     let from = place(from, text.len()) as i64;
     let part = part(&text, from, args::integer_or(vm, &given, 2, from)?);
@@ -75,7 +75,7 @@ fn char(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 }
 
 fn repeat(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let text = args::text(&given, 0)?;
+    let text = args::text(vm, &given, 0)?;
     let count = usize::try_from(args::integer(vm, &given, 1)?).unwrap_or(0);
     vm.room(text.len().saturating_mul(count))?;
     let count = if text.is_empty() { 0 } else { count };
@@ -107,7 +107,7 @@ fn all_captured(matcher: &mut Matcher<'_, '_, '_>, whole: (usize, usize)) -> Res
 }
 
 fn search(vm: &mut Vm<'_>, given: &[Value], find: bool) -> Results {
-    let (text, pattern) = (args::text(given, 0)?, args::text(given, 1)?);
+    let (text, pattern) = (args::text(vm, given, 0)?, args::text(vm, given, 1)?);
     let start =
         place(args::integer_or(vm, given, 2, 1)?, text.len()).saturating_sub(1).min(text.len());
     let plain = given.get(3).is_some_and(Value::is_true);
@@ -164,7 +164,7 @@ fn position(vm: &mut Vm<'_>, text: &[u8], part: &[u8]) -> Result<Option<usize>, 
 
 /// The iterator's state is a table: subject, pattern, and where to go on.
 fn gmatch(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let (text, pattern) = (args::text(&given, 0)?, args::text(&given, 1)?);
+    let (text, pattern) = (args::text(vm, &given, 0)?, args::text(vm, &given, 1)?);
     vm.read(text.len() + pattern.len())?;
     let state = vec![vm.heap.string(text), vm.heap.string(pattern), Value::Number(0.0)];
     let state = vm.heap.list(state);
@@ -177,7 +177,7 @@ fn gmatch(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 fn gmatch_next(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
     let state = args::table(&given, 0)?.clone();
     let parts = [state.at(1), state.at(2)];
-    let (text, pattern) = (args::text(&parts, 0)?, args::text(&parts, 1)?);
+    let (text, pattern) = (args::text(vm, &parts, 0)?, args::text(vm, &parts, 1)?);
     let start = usize::try_from(args::integer(vm, &[state.at(3)], 0)?).unwrap_or(usize::MAX);
     let mut matcher = Matcher::new(vm, &text, &pattern);
     for at in start..=text.len() {
@@ -192,7 +192,7 @@ fn gmatch_next(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 }
 
 fn gsub(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let (text, pattern) = (args::text(&given, 0)?, args::text(&given, 1)?);
+    let (text, pattern) = (args::text(vm, &given, 0)?, args::text(vm, &given, 1)?);
     let with = given.get(2).cloned().unwrap_or(Value::Nil);
     if matches!(with, Value::Nil | Value::Null | Value::Bool(_)) {
         let kind = given.get(2).map_or("no value", Value::kind);

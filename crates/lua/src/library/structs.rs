@@ -116,7 +116,7 @@ fn pack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 }
 
 fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
-    let text = args::text(given, 0)?;
+    let text = args::text(vm, given, 0)?;
     vm.read(text.len())?;
     let (mut format, mut i) = (Format::new(&text), 1);
     while let Some((part, before)) = format.next(out.len())? {
@@ -142,7 +142,7 @@ fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Faul
                 out.extend(format.ordered(value.to_le_bytes().into()));
             }
             Part::Chars(count) => {
-                let text = args::text(given, i)?;
+                let text = args::text(vm, given, i)?;
                 let count = if count == 0 { text.len() } else { count };
                 let part = text
                     .get(..count)
@@ -151,7 +151,7 @@ fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Faul
                 out.extend_from_slice(part);
             }
             Part::Text => {
-                let text = args::text(given, i)?;
+                let text = args::text(vm, given, i)?;
                 vm.room(out.len() + text.len())?;
                 out.extend_from_slice(&text);
                 out.push(0);
@@ -163,7 +163,7 @@ fn write(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Faul
 }
 
 fn unpack(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let (text, data) = (args::text(&given, 0)?, args::text(&given, 1)?);
+    let (text, data) = (args::text(vm, &given, 0)?, args::text(vm, &given, 1)?);
     let start = args::integer_or(vm, &given, 2, 1)?;
     let start = usize::try_from(start.wrapping_sub(1))
         .map_err(|_| Fault::Argument(3, "offset must be 1 or greater".into()))?;
@@ -228,7 +228,7 @@ fn read(part: Part, bytes: &[u8]) -> f64 {
 }
 
 fn size(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
-    let text = args::text(&given, 0)?;
+    let text = args::text(vm, &given, 0)?;
     vm.read(text.len())?;
     let (mut format, mut at) = (Format::new(&text), 0_usize);
     while let Some((part, before)) = format.next(at)? {

@@ -25,7 +25,8 @@ fn concat(vm: &mut Vm<'_>, given: Vec<Value>) -> Results {
 
 fn join(vm: &mut Vm<'_>, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
     let table = args::table(given, 0)?;
-    let between = if args::is_none(given, 1) { Default::default() } else { args::text(given, 1)? };
+    let between =
+        if args::is_none(given, 1) { Default::default() } else { args::text(vm, given, 1)? };
     let from = args::integer_or(vm, given, 2, 1)?;
     let to = args::integer_or(vm, given, 3, table.len() as i64)?;
     for place in from..=to {

@@ -4,14 +4,22 @@ use super::programs::Programs;
 use super::{ANSWERS, LIMITS, Nobody};
 use crate::cache::{KEPT, LONGEST};
 use crate::{Cache, Heap, Limits, Value, Vm, library};
-use stdx::{Edition, Prng};
+use stdx::Prng;
 
 /// How a script ends, and how many steps it leaves.
 fn trace(cache: &Cache, limits: Limits, source: &str) -> (String, u64) {
+    trace_of(cache, limits, |vm| vm.run("t", source.as_bytes()))
+}
+
+fn trace_of(
+    cache: &Cache,
+    limits: Limits,
+    run: impl Fn(&mut Vm<'_>) -> Result<Value, crate::Failure>,
+) -> (String, u64) {
     let mut nobody = Nobody;
     let mut vm = Vm::new(&mut nobody, limits, cache);
     vm.globals().freeze();
-    let shown = match vm.run("t", source.as_bytes()) {
+    let shown = match run(&mut vm) {
         Ok(Value::Table(all)) => (1..=all.len()).map(|i| format!("{:?}", all.at(i))).collect(),
         other => format!("{other:?}"),
     };
@@ -43,7 +51,7 @@ fn a_script_ends_alike_whether_its_code_is_kept_or_new_or_its_own() {
                 [enough, enough.saturating_sub(1), prng.below(enough + 1), length, length + 1]
             {
                 let limits = within(bound);
-                let own = trace(&warm, Limits { edition: Edition::Eighth, ..limits }, source);
+                let own = trace_of(&warm, limits, |vm| vm.run_code(None, "t", source.as_bytes()));
                 assert_eq!(trace(&warm, limits, source), own, "{limits:?} {source}");
                 assert_eq!(trace(&Cache::default(), limits, source), own, "{limits:?} {source}");
             }
