@@ -5,13 +5,15 @@
 use crate::group::Asker;
 use crate::proposal::{Outcome, Session};
 use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
 use stdx::{NodeId, Numbered};
 use wire::resp::Reply;
 use wire::wire_struct;
 
-/// The window of each gateway's requests. Boxed: a map takes room for eleven at once, in each of thousands of groups.
+/// The window of each gateway's requests. Apart: a map takes room for eleven at once, in each of thousands of groups.
+/// Shared: each round of scripts begins with a copy, and changes few.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Sessions(BTreeMap<NodeId, Box<Window>>);
+pub(crate) struct Sessions(BTreeMap<NodeId, Rc<Window>>);
 
 /// One gateway's life. Bounded by what that gateway has outstanding.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -23,7 +25,8 @@ struct Window {
 
 wire_struct!(Window { life, low_water, outcomes });
 
-/// An outcome. It stays until its gateway writes to the group again, which after a bulk load may be never.
+/// An outcome. It stays until its gateway writes to the group again, which it does for no other reason only if
+/// much is kept.
 #[derive(Clone, Debug, PartialEq)]
 enum Remembered {
     /// So many times OK.
@@ -73,12 +76,12 @@ impl Sessions {
     /// A request of an older life, or below the low-water mark, must not be executed: its gateway has told its
     /// client that the outcome is unknown, or is gone.
     pub(crate) fn admit(&mut self, session: &Session) -> Result<(), Outcome> {
-        let window = self.0.entry(session.node).or_default();
+        let window = Rc::make_mut(self.0.entry(session.node).or_default());
         if session.life < window.life {
             return Err(Outcome::Forgotten);
         }
         if session.life > window.life {
-            **window = Window { life: session.life, ..Window::default() };
+            *window = Window { life: session.life, ..Window::default() };
         }
         if session.low_water > window.low_water {
             window.low_water = session.low_water;
@@ -92,7 +95,7 @@ impl Sessions {
 
     /// Remembers the outcome of a request that `admit` let through.
     pub(crate) fn remember(&mut self, session: &Session, outcome: &Outcome) {
-        let window = self.0.get_mut(&session.node).expect("admitted a moment ago");
+        let window = Rc::make_mut(self.0.get_mut(&session.node).expect("admitted a moment ago"));
         assert_eq!(window.life, session.life, "remembering for another life");
         let before = window.outcomes.insert(session.sequence, Remembered::of(outcome));
         assert!(before.is_none(), "request {} executed twice", session.sequence);
@@ -105,7 +108,7 @@ impl Sessions {
 
     /// The gateway has given these up: one that arrives only now is not executed.
     pub(crate) fn forgo(&mut self, session: &Session, numbers: &[u64]) {
-        let Some(window) = self.0.get_mut(&session.node) else { return };
+        let Some(window) = self.0.get_mut(&session.node).map(Rc::make_mut) else { return };
         let others = numbers.iter().filter(|number| **number != session.sequence);
         for number in others.filter(|number| **number >= window.low_water) {
             if !window.outcomes.contains_key(number) {

@@ -34,7 +34,8 @@ pub enum Edition {
     /// Level 29: WATCH of an absent key knows which keys were removed lately.
     Tenth,
     /// Level 30: RESTORE takes what Redis 7.2 and later write; ZRANK takes WITHSCORE; scripts pay for tables with
-    /// holes, long numbers, many arguments and names, and need room for what they quote or decode.
+    /// holes, long numbers, many arguments and names, and need room for what they quote or decode; who waits is
+    /// not looked at after commands that bring nothing.
     Eleventh,
 }
 

@@ -31,6 +31,8 @@ pub(crate) struct Waits {
     over: BTreeMap<GroupId, BTreeSet<u64>>,
     /// The bytes of their replies, since a group was last told of all.
     kept: BTreeMap<GroupId, usize>,
+    /// The same of other writes, which sessions keep until the next: since none was last under way.
+    remembered: BTreeMap<GroupId, usize>,
     /// Groups that may still serve one of them, or keep much.
     at_once: BTreeSet<GroupId>,
     /// The node is stopping.
@@ -60,7 +62,9 @@ impl Waits {
     /// Groups that are no more need hear nothing.
     pub(super) fn forget_groups(&mut self, is_past: impl Fn(GroupId) -> bool) {
         self.over.retain(|group, _| !is_past(*group));
+        self.at_once.retain(|group| !is_past(*group));
         self.kept.retain(|group, _| !is_past(*group));
+        self.remembered.retain(|group, _| !is_past(*group));
     }
 
     /// Some of what a group has to hear: the request that says it is sent until it is answered.
@@ -83,6 +87,21 @@ impl Conn {
 }
 
 impl Gateway {
+    /// A write is answered. The last of a crowd is followed by one more, whose low-water mark passes them all.
+    fn wrote(&mut self, group: GroupId, outcome: &Outcome) {
+        const SHORT: usize = 1 << 10;
+        let remembered = &mut self.waits.remembered;
+        if outcome.weight() > SHORT {
+            *remembered.entry(group).or_default() += crate::machine::memorable(outcome).weight();
+        }
+        if let Some(bytes) = remembered.get(&group).copied()
+            && self.writes.low_water(group).is_none()
+        {
+            remembered.remove(&group);
+            self.waits.at_once.extend((bytes > MOST_KEPT).then_some(group));
+        }
+    }
+
     /// A request is answered: takes it, unless it only hears that it waits.
     pub(super) fn take_answered(
         &mut self,
@@ -97,6 +116,9 @@ impl Gateway {
             return None;
         }
         let op = self.take(number)?;
+        if op.write {
+            self.wrote(op.group, &outcome);
+        }
         if matches!(op.operation, Operation::Wait { .. }) {
             self.waits.heard(number, op.group, &outcome);
             if outcome == Outcome::Forgotten {
@@ -179,12 +201,14 @@ impl Node {
     pub(crate) fn leave(&mut self, now: Now, out: &mut Effects<Node>) {
         while let Some(group) = self.gateway.waits.at_once.pop_first() {
             loop {
-                let over = self.gateway.waits.take(group);
-                if over.is_empty() || self.config.planted.is(Mutant::LeaveInSilence) {
+                let operation = Operation::Leave { over: self.gateway.waits.take(group) };
+                if self.config.planted.is(Mutant::LeaveInSilence) || self.quorums.holds(group) {
                     break;
                 }
-                let operation = Operation::Leave { over };
                 self.request(now, group, (Owner::Nobody, true, operation), out);
+                if !self.gateway.waits.over.contains_key(&group) {
+                    break;
+                }
             }
         }
     }

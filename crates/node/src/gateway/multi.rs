@@ -73,11 +73,24 @@ impl Conn {
         Ok(())
     }
 
+    /// Of a key that is watched again and again, what was seen first counts.
+    fn make_room_to_watch(&mut self) {
+        fn place(it: &Watch) -> (&str, GroupId, &[u8]) {
+            (&it.selected, it.group, &it.seen.0)
+        }
+        if self.watches.len() == self.watches.capacity() {
+            self.watches.sort_by(|one, other| place(one).cmp(&place(other)));
+            self.watches.dedup_by(|later, first| place(later) == place(first));
+            self.watches.reserve(self.watches.len());
+        }
+    }
+
     /// Notes what WATCH saw of one group's keys.
     pub(crate) fn watched(&mut self, group: GroupId, args: &Args, part: &Part) {
         for (position, reply) in part.keys.iter().zip(&part.replies) {
             if let Reply::Int(modified) = reply {
                 let seen = (Bytes::from(args.get(*position)), modified.unsigned_abs());
+                self.make_room_to_watch();
                 self.watches.push(Watch { selected: self.keyspace.clone(), group, seen });
             }
         }

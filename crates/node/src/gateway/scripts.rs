@@ -12,6 +12,8 @@ use wire::resp::{Args, Reply};
 
 /// Scripts have at most so many bytes together; the one that was used longest ago is forgotten first.
 const KEPT: usize = 16 << 20;
+/// What one takes beside its text.
+const EACH: usize = 256;
 
 /// The scripts that a node knows.
 #[derive(Clone, Debug, Default)]
@@ -32,16 +34,16 @@ impl Scripts {
 
     fn keep(&mut self, text: &[u8]) -> String {
         let digest = data::script::digest(text);
-        if self.find(digest.as_bytes()).is_none() && text.len() <= KEPT {
+        if self.find(digest.as_bytes()).is_none() && EACH + text.len() <= KEPT {
             self.uses += 1;
-            self.bytes += text.len();
+            self.bytes += EACH + text.len();
             self.texts.insert(digest.clone(), (self.uses, Bytes::from(text)));
             self.used.insert(self.uses, digest.clone());
             while self.bytes > KEPT {
                 let (_, oldest) = self.used.pop_first().expect("they have bytes");
                 let (_, text) = self.texts.remove(&oldest).expect("both or neither");
                 self.checked.remove(&oldest);
-                self.bytes -= text.len();
+                self.bytes -= EACH + text.len();
             }
         }
         digest

@@ -338,6 +338,12 @@ impl Machine {
     }
 }
 
+/// Whether a command ends no wait, whatever it does. Consumers send these all the time, while thousands of others wait.
+fn brings_nothing(spec: &data::Spec) -> bool {
+    spec.is_read()
+        || ["xack", "xreadgroup", "xclaim", "xautoclaim", "xdel", "xtrim"].contains(&spec.name)
+}
+
 impl Keys {
     /// Executes a command that waits if it finds nothing.
     pub(super) fn pop_or_wait(&mut self, cx: Context, asker: Asker, args: &Args) -> Outcome {
@@ -367,8 +373,12 @@ impl Keys {
         if self.waiters.queue.is_empty() {
             return;
         }
+        let spec = data::lookup(args.name());
+        if self.db.edition() >= Edition::Eleventh && spec.is_some_and(brings_nothing) {
+            return;
+        }
         let mut ready: VecDeque<Bytes> = data::command_keys(args).map(Bytes::from).collect();
-        let scripted = data::lookup(args.name()).is_some_and(|spec| spec.group == Group::Scripting);
+        let scripted = spec.is_some_and(|spec| spec.group == Group::Scripting);
         let flushes = args.name().to_ascii_lowercase().starts_with(b"flush")
             || scripted && self.db.edition() >= Edition::Third;
         if flushes && self.db.was_cleared_by(cx.index) || scripted && !self.db.misses() {

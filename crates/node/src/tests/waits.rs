@@ -504,3 +504,27 @@ fn what_a_crowd_was_given_is_not_kept_for_it() {
         assert!(kept < bytes * crowd as usize / 2, "{kept} bytes for {crowd}");
     }
 }
+
+#[test]
+fn nor_is_what_a_crowd_has_taken_without_waiting() {
+    let mut trio = settled();
+    let leader = (0..3).find(|n| trio.group(*n).raft.is_leading()).unwrap();
+    let (at, value) = ((leader + 1) % 3, "v".repeat(15_000));
+    assert_eq!(trio.run(leader, 1, &[&format!("SET long {value}")]), "+OK");
+    for conn in 10..50 {
+        trio.ask(at, Request::Open { conn: ConnId(conn), address: String::new() });
+        trio.commands(at, conn, &["SET long x NX GET"]);
+    }
+    trio.turns(200);
+    assert!((10..50).all(|conn| trio.given(at, conn).ends_with(&value)));
+    assert!(trio.group(leader).machine.clone().freeze().len() < value.len());
+}
+
+#[test]
+fn a_key_that_is_watched_again_counts_once_and_from_the_first_time() {
+    let mut trio = settled();
+    assert_eq!(trio.run(0, 1, &["WATCH a", "SET a 2"]), "+OK +OK");
+    (0..100).for_each(|_| assert_eq!(trio.run(0, 1, &["WATCH a b"]), "+OK"));
+    assert!(trio.nodes[0].0.core().gateway.conns[&ConnId(1)].watches.len() < 10);
+    assert_eq!(trio.run(0, 1, &["MULTI", "SET b 1", "EXEC"]), "+OK +QUEUED *-1");
+}
