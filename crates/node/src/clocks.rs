@@ -6,8 +6,8 @@
 //!
 //! A clock may be off by `Now::wall_error`, so two that are right differ by twice that at most. Whoever differs by more
 //! from most of the nodes that run, itself among them, is wrong. Until that is over, it
-//! - goes by the time of that majority if it has one, also once it has fallen silent: an election may choose this node
-//!   all the same;
+//! - goes by their time if they are a majority of all and agree, also once they have fallen silent: an election may
+//!   choose this node all the same;
 //! - leads nothing that another can lead (`leaders`): leases, the time stamps of a log and what expires by them rest on
 //!   the leader's clock;
 //! - coordinates no write where the latest wins (`quorum`): its stamps would beat all others, or none;

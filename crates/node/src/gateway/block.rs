@@ -200,9 +200,12 @@ impl Node {
     /// Tells the groups for whose elements clients wait no longer.
     pub(crate) fn leave(&mut self, now: Now, out: &mut Effects<Node>) {
         while let Some(group) = self.gateway.waits.at_once.pop_first() {
+            // Release 0.1 knows no such entry.
+            let listens =
+                self.level > 0 && !self.quorums.holds(group) && !self.catalog().is_past(group);
             loop {
                 let operation = Operation::Leave { over: self.gateway.waits.take(group) };
-                if self.config.planted.is(Mutant::LeaveInSilence) || self.quorums.holds(group) {
+                if !listens || self.config.planted.is(Mutant::LeaveInSilence) {
                     break;
                 }
                 self.request(now, group, (Owner::Nobody, true, operation), out);

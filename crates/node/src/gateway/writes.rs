@@ -60,7 +60,7 @@ impl Writes {
     pub(super) fn open(&mut self, number: u64, op: &Op) {
         let (name, fence) = ((op.group, number), self.fences.get(&op.group).copied());
         self.open.insert(name);
-        if matches!(op.operation, Operation::Leave { .. }) {
+        if matches!(&op.operation, Operation::Leave { over } if !over.is_empty()) {
             self.leaves.insert(name);
         } else if matches!(op.owner, Owner::Conn(..)) && !op.sent && self.must_wait(name, fence) {
             self.held.insert(name, fence);

@@ -507,7 +507,13 @@ fn what_a_crowd_was_given_is_not_kept_for_it() {
 
 #[test]
 fn nor_is_what_a_crowd_has_taken_without_waiting() {
-    let mut trio = settled();
+    assert!(!keeps_for_a_crowd(crate::LEVEL));
+    assert!(keeps_for_a_crowd(0), "release 0.1 could not read what ends that");
+}
+
+fn keeps_for_a_crowd(level: u16) -> bool {
+    let mut trio = Trio::with(1 << 20, |n| Config { level, ..config(n) });
+    trio.turns(3_000);
     let leader = (0..3).find(|n| trio.group(*n).raft.is_leading()).unwrap();
     let (at, value) = ((leader + 1) % 3, "v".repeat(15_000));
     assert_eq!(trio.run(leader, 1, &[&format!("SET long {value}")]), "+OK");
@@ -517,7 +523,7 @@ fn nor_is_what_a_crowd_has_taken_without_waiting() {
     }
     trio.turns(200);
     assert!((10..50).all(|conn| trio.given(at, conn).ends_with(&value)));
-    assert!(trio.group(leader).machine.clone().freeze().len() < value.len());
+    trio.group(leader).machine.clone().freeze().len() > value.len()
 }
 
 #[test]
