@@ -26,7 +26,7 @@ pub fn alter<W: AsRef<[u8]>>(
         match clause {
             Clause::Reads => altered.reads = wanted.reads,
             Clause::Zone => {
-                altered.zone = wanted.zone.clone().filter(|it| !it.eq_ignore_ascii_case(NO_ZONE))
+                altered.zone = wanted.zone.clone().filter(|it| !it.eq_ignore_ascii_case(NO_ZONE));
             }
             Clause::Replication
                 if wanted.witness.is_some() && wanted.witness != contract.witness =>
