@@ -164,7 +164,8 @@ impl Node {
         };
         let there = self.cluster.nodes.iter().filter(|(_, it)| it.address.peer == address.peer);
         let there: Vec<_> = there.collect();
-        there.iter().all(|(other, _)| other != node)
+        !address.peer.is_empty() // That is where no node is.
+            && there.iter().all(|(other, _)| other != node)
             && there.iter().any(|(other, it)| it.standing == Standing::Member && is_needed(*other))
     }
 

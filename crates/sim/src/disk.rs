@@ -244,9 +244,9 @@ impl SimDisk {
         self.capacity = Some(self.used());
     }
 
-    /// Whether they can grow no more.
+    /// Whether they can grow by no more than has been removed since.
     pub fn is_full(&self) -> bool {
-        self.capacity.is_some_and(|capacity| self.used() >= capacity)
+        self.capacity.is_some()
     }
 
     /// Faults that wait for a verb are forgotten.
