@@ -23,6 +23,7 @@ const GUARANTEES: [(&str, Level); 4] = [
 ];
 
 /// What a client has asked.
+#[derive(Clone, Copy)]
 enum Asked {
     Get(usize),
     MGet,
@@ -362,14 +363,15 @@ fn a_session_outlives_splits_and_merges() {
     assert!(splits > 32, "{splits}");
 }
 
-/// The second write goes to a node that has not heard of the first, and whose clock is behind in every other seed.
-#[test]
-fn a_write_never_loses_to_an_earlier_one_of_its_session() {
+/// Client 0 still reads its writes after these steps, which node 1 takes cut off. Clocks differ by the seed, and that of
+/// node 2 is `behind` by so many microseconds more.
+fn reads_its_writes_after(behind: i64, steps: &[((usize, NodeId), &str, Asked)]) {
     for seed in 0..16 {
         let mut trial = Trial::new(seed, "ryw", Planted::NONE);
         trial.world.apply(&Fault::Isolate([NodeId(1)].into_iter().collect()));
-        for (node, value) in [(NodeId(1), 1), (NodeId(2), 2)] {
-            trial.call((0, node), &format!("SET k:0 {value}"), Asked::Set(0, value));
+        trial.world.apply(&Fault::ClockJump(NodeId(2), -behind));
+        for (who, line, asked) in steps {
+            trial.call(*who, line, *asked);
             while !trial.calls.is_empty() {
                 trial.pass(Duration::from_millis(1));
             }
@@ -384,30 +386,20 @@ fn a_write_never_loses_to_an_earlier_one_of_its_session() {
     }
 }
 
+/// The second write goes to a node that has not heard of the first, and whose clock is behind in every other seed.
+#[test]
+fn a_write_never_loses_to_an_earlier_one_of_its_session() {
+    let first = ((0, NodeId(1)), "SET k:0 1", Asked::Set(0, 1));
+    reads_its_writes_after(0, &[first, ((0, NodeId(2)), "SET k:0 2", Asked::Set(0, 2))]);
+}
+
 /// Another has written what the session reads; then it writes at a node that has not heard of that.
 #[test]
 fn nor_to_what_its_session_has_read() {
-    for seed in 0..16 {
-        let mut trial = Trial::new(seed, "ryw", Planted::NONE);
-        trial.world.apply(&Fault::Isolate([NodeId(1)].into_iter().collect()));
-        let steps = [
-            ((1, NodeId(1)), "SET k:0 1", Asked::Set(0, 1)),
-            ((0, NodeId(1)), "GET k:0", Asked::Get(0)),
-            ((0, NodeId(2)), "SET k:0 2", Asked::Set(0, 2)),
-        ];
-        trial.world.apply(&Fault::ClockJump(NodeId(2), -150_000));
-        for (who, line, asked) in steps {
-            trial.call(who, line, asked);
-            while !trial.calls.is_empty() {
-                trial.pass(Duration::from_millis(1));
-            }
-        }
-        trial.world.apply(&Fault::HealAll);
-        trial.pass(Duration::from_secs(5));
-        trial.call((0, NodeId(3)), "GET k:0", Asked::Get(0));
-        trial.pass(Duration::from_secs(1));
-        let judgement =
-            session::judge(&trial.history, Level::ReadYourWrites, &mut Budget::default());
-        assert_eq!(judgement, Judgement::Holds, "seed {seed}");
-    }
+    let steps = [
+        ((1, NodeId(1)), "SET k:0 1", Asked::Set(0, 1)),
+        ((0, NodeId(1)), "GET k:0", Asked::Get(0)),
+        ((0, NodeId(2)), "SET k:0 2", Asked::Set(0, 2)),
+    ];
+    reads_its_writes_after(150_000, &steps);
 }
