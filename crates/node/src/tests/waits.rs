@@ -534,3 +534,17 @@ fn a_key_that_is_watched_again_counts_once_and_from_the_first_time() {
     assert!(trio.nodes[0].0.core().gateway.conns[&ConnId(1)].watches.len() < 10);
     assert_eq!(trio.run(0, 1, &["MULTI", "SET b 1", "EXEC"]), "+OK +QUEUED *-1");
 }
+
+#[test]
+fn an_entry_reaches_wherever_its_element_may_be_moved_and_no_further() {
+    let mut trio = settled();
+    let leader = (0..3).find(|n| trio.group(*n).raft.is_leading()).unwrap();
+    let waits = ["BLPOP q 0", "BRPOPLPUSH q r 0", "BRPOPLPUSH r s 0", "BRPOPLPUSH far away 0"];
+    for (conn, line) in (10..).zip(waits) {
+        trio.ask(leader, Request::Open { conn: ConnId(conn), address: String::new() });
+        trio.send(leader, conn, line);
+    }
+    let mut keys = vec![b"q".to_vec()];
+    trio.group(leader).machine.keys().unwrap().waiters.reach(&mut keys);
+    assert_eq!(keys.concat(), b"qqrrs", "in this order: it decides where an entry ends");
+}
