@@ -363,8 +363,8 @@ fn a_session_outlives_splits_and_merges() {
     assert!(splits > 32, "{splits}");
 }
 
-/// Client 0 still reads its writes after these steps, which node 1 takes cut off. Clocks differ by the seed, and that of
-/// node 2 is `behind` by so many microseconds more.
+/// Client 0 still reads its writes after these steps, which node 1 takes cut off. Clocks differ by the seed, and that
+/// of node 2 is `behind` by so many microseconds more.
 fn reads_its_writes_after(behind: i64, steps: &[((usize, NodeId), &str, Asked)]) {
     for seed in 0..16 {
         let mut trial = Trial::new(seed, "ryw", Planted::NONE);
