@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `load` | throughput and latencies; runs as data, and comparisons of them |
 //! | `history` | `--history`: what was asked and answered, for `atoll check`; `recorder` does it |
-//! | `cluster` | nodes in processes of their own; `proxy`: links between them that can be cut |
+//! | `cluster` | nodes in processes of their own; `proxy`: links between them that can be cut; `warden` clears up |
 //! | `course` | how a history went: answers over time, and the gaps |
 //! | `nemesis` | what goes wrong in such a cluster |
 
@@ -16,6 +16,7 @@ mod load;
 mod nemesis;
 mod proxy;
 mod recorder;
+mod warden;
 
 use crate::{Failure, client};
 

@@ -6,10 +6,13 @@ use crate::login::Login;
 use clap::value_parser;
 use std::path::PathBuf;
 
+/// A year: times of a run are nanoseconds in 64 bits, and are added.
+const MOST_SECONDS: u64 = 365 * 24 * 60 * 60;
+
 /// `atoll bench`
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
-    /// Any Redis server, or a node of a cluster; again for more. Without it a cluster of its own is started
+    /// Redis (6.0 or later), or a node of a cluster; again for more. Without it a cluster of its own is started
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) addr: Vec<String>,
     #[command(flatten)]
@@ -27,10 +30,10 @@ pub(crate) struct Bench {
     #[arg(long, value_parser = value_parser!(u64).range(1..=1_000_000_000))]
     pub(crate) keys: Option<u64>,
     /// For how long, the warm-up not included [default: 10]
-    #[arg(long)]
+    #[arg(long, value_parser = value_parser!(u64).range(..=MOST_SECONDS))]
     pub(crate) seconds: Option<u64>,
     /// How many seconds a client waits for an answer; then it is unknown
-    #[arg(long, default_value_t = 6, value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, default_value_t = 6, value_parser = value_parser!(u64).range(1..=MOST_SECONDS))]
     pub(crate) patience: u64,
     /// What is drawn is drawn from this
     #[arg(long, default_value_t = 0)]
@@ -79,7 +82,8 @@ pub(crate) struct Bench {
     #[arg(long, help_heading = "Load", conflicts_with = "seconds", value_parser = value_parser!(u64).range(1..))]
     pub(crate) requests: Option<u64>,
     /// Seconds before anything is counted [default: 2; 0 with --requests]
-    #[arg(long, help_heading = "Load", value_name = "SECONDS")]
+    #[arg(long, help_heading = "Load", value_name = "SECONDS",
+        value_parser = value_parser!(u64).range(..=MOST_SECONDS))]
     pub(crate) warm_up: Option<u64>,
 
     /// Write the run as data, for --compare
@@ -100,7 +104,8 @@ pub(crate) struct Bench {
         ])]
     pub(crate) history: Option<PathBuf>,
     /// Wait so many seconds between the last write of all and the last reads, for replicas to converge
-    #[arg(long, help_heading = "Histories", value_name = "SECONDS", requires = "history")]
+    #[arg(long, help_heading = "Histories", value_name = "SECONDS", requires = "history",
+        value_parser = value_parser!(u64).range(..=MOST_SECONDS))]
     pub(crate) settle: Option<u64>,
     /// What is done to single nodes of the cluster of its own
     #[arg(long, help_heading = "Histories", value_delimiter = ',', requires = "history")]

@@ -3,6 +3,7 @@
 
 use super::args::Bench;
 use super::proxy::Link;
+use super::warden::Warden;
 use crate::Failure;
 use crate::client::Client;
 use crate::login::Login;
@@ -40,7 +41,7 @@ pub(crate) enum Disks {
 const SMALL_DISK: &str = "640m";
 
 pub(crate) struct Cluster {
-    dir: tempfile::TempDir,
+    warden: Warden,
     /// What `default` promises, if it is not the standard.
     contract: Option<String>,
     /// Client, peer and http port of each node.
@@ -53,8 +54,7 @@ pub(crate) struct Cluster {
     old: BTreeSet<usize>,
     /// From one node to another, by their numbers from 0.
     links: BTreeMap<(usize, usize), Link>,
-    /// Disks of their own, to be given back.
-    mounted: Vec<PathBuf>,
+    disks: Disks,
 }
 
 fn local(port: u16) -> SocketAddr {
@@ -75,8 +75,7 @@ fn free_port(after: &mut u16) -> Result<u16, Failure> {
 impl Cluster {
     /// Of as many nodes as `args` says, whose `default` promises what it says.
     pub(crate) fn start(args: &Bench, wires: Wires, disks: Disks) -> Result<Cluster, Failure> {
-        let made = tempfile::Builder::new().prefix("atoll-bench-").tempdir();
-        let dir = made.map_err(|error| format!("cannot make a temporary folder: {error}"))?;
+        let warden = Warden::start()?;
         let spread = u16::try_from(std::process::id() % 9_000).expect("below 9000");
         let mut port = 20_000 + spread;
         let mut ports = Vec::new();
@@ -95,9 +94,8 @@ impl Cluster {
         let own = std::env::current_exe().map_err(|error| format!("this binary: {error}"))?;
         let earlier = args.upgrade_from.clone().unwrap_or_else(|| own.clone());
         let old = (0..ports.len()).filter(|_| args.upgrade_from.is_some()).collect();
-        let mounted = Vec::new();
         let mut cluster =
-            Cluster { dir, contract, ports, nodes, own, earlier, old, links, mounted };
+            Cluster { warden, contract, ports, nodes, own, earlier, old, links, disks };
         if disks == Disks::Small {
             cluster.mount()?;
         }
@@ -126,7 +124,7 @@ impl Cluster {
         if !self.old.contains(&node) {
             text.push_str("found-at-once = true\n"); // An earlier binary may not know the key.
         }
-        if !self.mounted.is_empty() {
+        if self.disks == Disks::Small {
             text.push_str("disk-reserve = \"off\"\n"); // A write is to fail.
         }
         if let Some(contract) = &self.contract {
@@ -177,9 +175,9 @@ impl Cluster {
     /// Starts a node that is down.
     pub(crate) fn launch(&mut self, node: usize) -> Result<(), Failure> {
         let failed = |error: std::io::Error| format!("cannot start node {}: {error}", node + 1);
-        let path = self.dir.path().join(format!("node-{}.toml", node + 1));
+        let path = self.warden.dir().join(format!("node-{}.toml", node + 1));
         std::fs::write(&path, self.config(node)).map_err(failed)?;
-        let log = self.dir.path().join(format!("node-{}.log", node + 1));
+        let log = self.warden.dir().join(format!("node-{}.log", node + 1));
         let log = std::fs::File::options().create(true).append(true).open(log).map_err(failed)?;
         let program = self.binary(node);
         let child = Command::new(program)
@@ -191,8 +189,14 @@ impl Cluster {
             .stderr(log)
             .spawn()
             .map_err(|error| format!("cannot start {}: {error}", program.display()))?;
-        self.nodes[node] = Some(child);
+        self.replace(node, Some(child));
         Ok(())
+    }
+
+    fn replace(&mut self, node: usize, child: Option<Child>) -> Option<Child> {
+        let before = std::mem::replace(&mut self.nodes[node], child);
+        self.warden.watch(self.nodes.iter().flatten());
+        before
     }
 
     pub(crate) fn wait_ready(&mut self, node: usize) -> Result<(), Failure> {
@@ -201,7 +205,7 @@ impl Cluster {
             let child = self.nodes[node].as_mut().ok_or("the node was not launched")?;
             let ended = child.try_wait().map_err(|error| error.to_string())?.is_some();
             if ended || Instant::now() > until {
-                let log = self.dir.path().join(format!("node-{}.log", node + 1));
+                let log = self.warden.dir().join(format!("node-{}.log", node + 1));
                 let said = std::fs::read_to_string(log).unwrap_or_default();
                 return Err(format!("node {} does not become ready; it said:\n{said}", node + 1));
             }
@@ -212,7 +216,7 @@ impl Cluster {
 
     /// `kill -9`; an error if it had ended by itself.
     pub(crate) fn kill(&mut self, node: usize) -> Result<(), Failure> {
-        let Some(mut child) = self.nodes[node].take() else { return Ok(()) };
+        let Some(mut child) = self.replace(node, None) else { return Ok(()) };
         let was_over = child.try_wait().is_ok_and(|it| it.is_some());
         let how = child.kill().and_then(|()| child.wait()).map_err(|error| error.to_string())?;
         if was_over {
@@ -245,14 +249,14 @@ impl Cluster {
         let child = self.nodes[node].as_mut().ok_or("the node was not launched")?;
         let ended = child.try_wait().map_err(|error| error.to_string())?;
         if ended.is_some() {
-            self.nodes[node] = None;
+            self.replace(node, None);
         }
         Ok(ended)
     }
 
     /// All that the node has logged.
     pub(crate) fn said(&self, node: usize) -> String {
-        let log = self.dir.path().join(format!("node-{}.log", node + 1));
+        let log = self.warden.dir().join(format!("node-{}.log", node + 1));
         std::fs::read_to_string(log).unwrap_or_default()
     }
 
@@ -284,15 +288,15 @@ impl Cluster {
     }
 
     fn brake_file(&self, node: usize) -> PathBuf {
-        self.dir.path().join(format!("node-{}.brake", node + 1))
+        self.warden.dir().join(format!("node-{}.brake", node + 1))
     }
 
     fn folder(&self, node: usize) -> PathBuf {
-        self.dir.path().join(format!("node-{}", node + 1))
+        self.warden.dir().join(format!("node-{}", node + 1))
     }
 
     /// Puts each node on a small disk of its own, which can be filled. Before it is launched.
-    fn mount(&mut self) -> Result<(), Failure> {
+    fn mount(&self) -> Result<(), Failure> {
         for node in 0..self.len() {
             let folder = self.folder(node);
             std::fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
@@ -304,7 +308,6 @@ impl Cluster {
                 let why = String::from_utf8_lossy(&done.stderr).trim().to_owned();
                 return Err(format!("a disk of its own for each node needs root: {why}"));
             }
-            self.mounted.push(folder);
         }
         Ok(())
     }
@@ -355,9 +358,6 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         for node in 0..self.nodes.len() {
             let _ = self.kill(node);
-        }
-        for folder in &self.mounted {
-            let _ = Command::new("umount").arg(folder).status();
         }
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Course {
     operations: usize,
     answered: usize,
     errors: Errors,
-    /// When no operation at all was answered, from one answer to the next.
+    /// When no operation at all was answered.
     gaps: Vec<(u64, u64)>,
     /// Answers of each grain of time.
     answers: Vec<u64>,
@@ -30,21 +30,20 @@ pub(crate) struct Course {
 }
 
 impl Course {
+    /// Clients have asked until `end` at least.
     pub(crate) fn of(
         history: &History<KvOp, Reply>,
         errors: &[(Error, u64)],
         done: &[Done],
+        end: u64,
     ) -> Course {
         let ok = |outcome: &Outcome<Reply>| matches!(outcome, Outcome::Ok(_));
         let operations = &history.operations;
         let mut times: Vec<u64> =
             operations.iter().filter(|op| ok(&op.outcome)).filter_map(|op| op.returned).collect();
         times.sort_unstable();
-        let length = times
-            .last()
-            .copied()
-            .unwrap_or(0)
-            .max(errors.iter().map(|(_, at)| *at).max().unwrap_or(0));
+        let length =
+            times.iter().chain(errors.iter().map(|(_, at)| at)).fold(end, |a, b| a.max(*b));
         let grains = usize::try_from(length / GRAIN + 1).unwrap_or(usize::MAX);
         let grain = |at: u64| usize::try_from(at / GRAIN).unwrap_or(usize::MAX);
         let (mut answers, mut failures) = (vec![0; grains], vec![Errors::default(); grains]);
@@ -54,7 +53,7 @@ impl Course {
             all.add(*error);
             failures[grain(*at)].add(*error);
         }
-        let pairs = times.iter().zip(times.iter().skip(1));
+        let pairs = [&0].into_iter().chain(&times).zip(times.iter().chain([&length]));
         let gaps = pairs.filter(|(a, b)| *b - *a > GAP).map(|(a, b)| (*a, *b)).collect();
         let (operations, answered) = (operations.len(), times.len());
         Course {
@@ -120,7 +119,7 @@ impl Course {
             title: "atoll bench --history: answers over time".into(),
             about: format!("{} operations; `atoll check` judges them", self.operations),
             notes: vec![format!(
-                "a gap is more than {} between two answers to any client",
+                "a gap is more than {} without an answer to any client",
                 span(GAP)
             )],
             tables: vec![Table {

@@ -45,7 +45,8 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     }
     write_whole(path, text.as_bytes())?;
     summary(path, &history);
-    let course = course::Course::of(&history, &errors, &done);
+    let end = u64::try_from((until - origin).as_nanos()).unwrap_or(u64::MAX);
+    let course = course::Course::of(&history, &errors, &done, end);
     out::line(format_args!("{}", course.text().trim_end()));
     if let Some(page) = &args.html {
         write_whole(page, course.page().as_bytes())?;

@@ -70,7 +70,8 @@ pub(crate) fn run(args: &Bench) -> Result<(), Failure> {
     if let Some(path) = &args.html {
         write_whole(path, page::page(&run).as_bytes())?;
     }
-    cluster.map_or(Ok(()), Cluster::stop)
+    cluster.map_or(Ok(()), Cluster::stop)?;
+    if run.succeeded() == 0 { Err("no operation has succeeded".into()) } else { Ok(()) }
 }
 
 /// Loads if asked to, and runs.
@@ -105,16 +106,11 @@ fn measured(plan: &Plan, names: &[String]) -> Result<Run, Failure> {
     Ok(run)
 }
 
-/// At least one of them answers, and takes the password.
+/// Each of them answers, and takes the password: else fewer would be measured than the report names.
 fn reachable(plan: &Plan, names: &[String]) -> Result<(), Failure> {
-    let mut first = None;
-    for name in names {
-        match Client::within(name, &plan.login, plan.patience) {
-            Ok(mut client) => return declared(plan, &mut client),
-            Err(why) => first = first.or(Some(why)),
-        }
-    }
-    first.map_or(Ok(()), Err)
+    let connect = |name: &String| Client::within(name, &plan.login, plan.patience);
+    let mut clients = names.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
+    clients.first_mut().map_or(Ok(()), |client| declared(plan, client))
 }
 
 /// Keys of a keyspace that nobody has declared go to `default`: one group would be measured for many. A server that

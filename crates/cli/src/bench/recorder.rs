@@ -73,8 +73,9 @@ impl Recorder {
 
     /// Refuses keys that are there: they may be somebody's, and a checker takes their values for garbage.
     pub(crate) fn has_new_keys(&self) -> Result<(), Failure> {
-        let connect = |at: &String| Client::within(at, &self.login, self.patience).ok();
-        let Some(mut client) = self.addresses.iter().find_map(connect) else { return Ok(()) };
+        let connect = |at: &String| Client::within(at, &self.login, self.patience);
+        let clients = self.addresses.iter().map(connect);
+        let mut client = clients.reduce(Result::or).ok_or("no address")??;
         let names = (0..self.keys).map(|key| format!("k{key}")).chain(["last".into()]);
         for key in names.map(|name| format!("{}{name}", self.prefix)) {
             match client.ask(&["EXISTS", &key]) {

@@ -5,6 +5,7 @@
 
 mod backup;
 mod bad_input;
+mod bench;
 mod check;
 mod dev;
 mod joining;

@@ -47,7 +47,7 @@ pub(crate) type Answer = Result<Found, Error>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Found {
     Something,
-    /// Nil: a success too, but a cheaper one.
+    /// Nil for a key, or none deleted: a success too, but a cheaper one.
     Nothing,
 }
 
@@ -55,10 +55,8 @@ pub(crate) enum Found {
 pub(crate) fn answer(reply: &Reply) -> (Answer, Option<&str>) {
     match reply {
         Reply::Error(text) => (Err(Error::of(text)), Some(text)),
-        Reply::Null | Reply::NullArray => (Ok(Found::Nothing), None),
-        Reply::Array(all) if !all.is_empty() && all.iter().all(|it| *it == Reply::Null) => {
-            (Ok(Found::Nothing), None)
-        }
+        Reply::Null | Reply::NullArray | Reply::Int(0) => (Ok(Found::Nothing), None),
+        Reply::Array(all) if all.contains(&Reply::Null) => (Ok(Found::Nothing), None),
         _ => (Ok(Found::Something), None),
     }
 }

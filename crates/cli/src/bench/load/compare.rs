@@ -22,6 +22,8 @@ pub(crate) enum Judgement {
     Noise(f64, f64),
     /// It does not.
     Differs(f64, f64),
+    /// Nor does it contain the ratio of the whole runs, which lies on the same side.
+    DiffersOtherwise,
     /// Too few seconds, or seconds without any success.
     Unknown,
 }
@@ -36,6 +38,9 @@ impl Judgement {
             Judgement::Differs(low, _) if low <= 0.0 || (low > 1.0) != (ratio > 1.0) => {
                 Judgement::Unknown
             }
+            Judgement::Differs(low, high) if !(low..=high).contains(&ratio) => {
+                Judgement::DiffersOtherwise
+            }
             other => other,
         }
     }
@@ -44,6 +49,7 @@ impl Judgement {
         match self {
             Judgement::Noise(low, high) => format!("within the noise ({low:.2} to {high:.2})"),
             Judgement::Differs(low, high) => format!("differs ({low:.2} to {high:.2})"),
+            Judgement::DiffersOtherwise => "differs (no interval)".into(),
             Judgement::Unknown => "cannot be judged".into(),
         }
     }

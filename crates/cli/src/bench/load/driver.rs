@@ -1,6 +1,6 @@
 //! The load of one thread as a value: time and bytes in, bytes out. Sockets carry it out; tests need none.
 
-use super::answer::{Answer, Error, answer};
+use super::answer::{Answer, Error, Found, answer};
 use super::pace::Pace;
 use super::source::{Op, Source};
 use super::tally::{Done, Tally};
@@ -32,6 +32,8 @@ struct Waiting {
     sent: u64,
     /// When its last command was sent.
     asked: u64,
+    /// What a command before that has found.
+    read: Option<Found>,
 }
 
 /// One connection, or the lack of it.
@@ -65,6 +67,10 @@ pub(crate) struct Driver {
     connected: u64,
     /// Arrivals given up so far, and those of them after the warm-up.
     dropped: (u64, u64),
+    /// The longest that an operation which counts has waited for a free lane.
+    latest: u64,
+    /// Connections that ended after the warm-up, and before the run.
+    pub(crate) lost: u64,
 }
 
 impl Driver {
@@ -82,6 +88,8 @@ impl Driver {
             started: 0,
             connected: 0,
             dropped: (0, 0),
+            latest: 0,
+            lost: 0,
         }
     }
 
@@ -101,6 +109,7 @@ impl Driver {
 
     /// The lane has lost its connection: nobody knows what became of what it asked.
     pub(crate) fn down(&mut self, at: usize, now: u64, why: &str) {
+        self.lost += u64::from(now >= self.rules.warm);
         let lane = &mut self.lanes[at];
         lane.up = false;
         lane.greets = false;
@@ -127,7 +136,7 @@ impl Driver {
             self.started += u64::from(intended >= self.rules.warm);
             let op = self.source.draw();
             self.under_way += 1;
-            self.ask(at, Waiting { op, intended, sent: now, asked: now });
+            self.ask(at, Waiting { op, intended, sent: now, asked: now, read: None });
             self.free.rotate_left(1);
         }
         if let Pace::Open(schedule) = &self.pace {
@@ -186,7 +195,7 @@ impl Driver {
             };
             let (answer, text) = answer(&reply);
             if std::mem::take(&mut self.lanes[at].greets) {
-                answer.map_err(|_| Refusal::Password(text.unwrap_or_default().to_owned()))?;
+                answer.map_err(|_| Refusal::of_greeting(text.unwrap_or_default()))?;
                 self.release(at);
                 continue;
             }
@@ -195,7 +204,7 @@ impl Driver {
             };
             if answer.is_ok() && waiting.op.goes_on() {
                 waiting.op.second = true;
-                waiting.asked = now;
+                (waiting.asked, waiting.read) = (now, answer.ok());
                 self.ask(at, waiting);
                 continue;
             }
@@ -213,6 +222,8 @@ impl Driver {
             self.tally.text(error, text);
         }
         let (latency, service) = (now - waiting.intended, now - waiting.sent);
+        self.latest = self.latest.max(latency - service);
+        let answer = answer.map(|found| waiting.read.unwrap_or(found));
         self.tally.add(&Done { kind: waiting.op.kind, answer, latency, service, at });
     }
 
@@ -252,7 +263,7 @@ impl Driver {
             Pace::Open(schedule) => {
                 let end = if self.rules.requests == u64::MAX { self.rules.end } else { 0 };
                 let left = schedule.waiting(end.saturating_sub(1));
-                Lateness { longest: schedule.latest, dropped: self.dropped.1, left }
+                Lateness { longest: self.latest, dropped: self.dropped.1, left }
             }
         }
     }
@@ -276,6 +287,14 @@ pub(crate) enum Refusal {
     Broken(String),
     /// The run cannot go on.
     Password(String),
+}
+
+impl Refusal {
+    /// A server that is full says so to whatever comes first.
+    fn of_greeting(text: &str) -> Refusal {
+        let is_full = text.starts_with("ERR max number of clients");
+        if is_full { Refusal::Broken(text.into()) } else { Refusal::Password(text.into()) }
+    }
 }
 
 #[cfg(test)]

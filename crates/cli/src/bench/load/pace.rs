@@ -24,15 +24,13 @@ pub(crate) struct Schedule {
     bound: u64,
     /// Whole backlogs thrown away: how many arrivals were never sent.
     pub(crate) dropped: u64,
-    /// The longest that one waited for a free client.
-    pub(crate) latest: u64,
 }
 
 impl Schedule {
     /// `rate` a second over all threads, above 0.
     pub(crate) fn new(rate: u64, thread: u64, threads: u64, bound: u64) -> Schedule {
         assert!(rate > 0 && thread < threads, "a rate of its own and a place among the threads");
-        Schedule { rate, threads, next: thread, bound, dropped: 0, latest: 0 }
+        Schedule { rate, threads, next: thread, bound, dropped: 0 }
     }
 
     /// When the next arrival is meant to start.
@@ -62,7 +60,6 @@ impl Schedule {
             return None;
         }
         self.next += self.threads;
-        self.latest = self.latest.max(now - start);
         Some(start)
     }
 }

@@ -18,6 +18,8 @@ const VALUE: &str = "256";
 /// A run of load.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
+    /// What is measured, in words.
+    pub(crate) server: String,
     /// Of YCSB's, or `mix`.
     pub(crate) workload: &'static str,
     pub(crate) mix: Mix,
@@ -61,7 +63,10 @@ impl Plan {
         let value = args.value.as_deref().unwrap_or(value);
         let sizes = Sizes::parse(value).map_err(|why| format!("--value {value}: {why}"))?;
         let whole = |what: u64| usize::try_from(what).unwrap_or(usize::MAX);
+        let contract = args.default_contract.as_deref().unwrap_or("the standard contract");
+        let own = format!("{} nodes of its own with {contract}", args.nodes);
         let plan = Plan {
+            server: if args.addr.is_empty() { own } else { args.addr.join(" ") },
             workload,
             mix,
             distribution: args.keys_by.unwrap_or(distribution),

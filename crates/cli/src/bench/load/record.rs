@@ -117,6 +117,9 @@ fn settings(plan: &Plan) -> BTreeMap<String, String> {
         Length::Requests(count) => format!("{count} requests"),
     };
     let named = [
+        ("server", plan.server.clone()),
+        ("load", if plan.load { "before" } else { "none" }.to_owned()),
+        ("backlog", format!("{} s", plan.backlog.as_secs())),
         ("workload", plan.workload.to_owned()),
         ("mix", plan.mix.text()),
         ("keys", plan.keys.to_string()),

@@ -132,7 +132,7 @@ pub(crate) fn warnings(run: &Run) -> Vec<String> {
 
 fn nothing(kind: &KindOf) -> String {
     let (nothing, all, name) = (kind.nothing, kind.succeeded(), &kind.kind);
-    format!("{nothing} of {all} {name} found nothing: the key was not there (--load sets all keys)")
+    format!("{nothing} of {all} {name} found nothing: a key was not there (--load sets all keys)")
 }
 
 /// The whole report.

@@ -40,8 +40,6 @@ pub(crate) struct Sockets<'a> {
     patience: u64,
     origin: Instant,
     buffer: Vec<u8>,
-    /// Connections that ended before the run did.
-    pub(crate) lost: u64,
 }
 
 fn nanos(span: Duration) -> u64 {
@@ -67,7 +65,6 @@ impl<'a> Sockets<'a> {
             patience: nanos(patience),
             origin,
             buffer: vec![0; BUFFER],
-            lost: 0,
         })
     }
 
@@ -161,7 +158,6 @@ impl<'a> Sockets<'a> {
     fn close(&mut self, driver: &mut Driver, at: usize, now: u64, why: &str) {
         if let Link::Up(_) = std::mem::replace(&mut self.links[at], Link::Down(now + nanos(RETRY)))
         {
-            self.lost += 1;
             driver.down(at, now, why);
         }
         self.turn[at] += 1;

@@ -58,6 +58,8 @@ fn the_whole_way() {
     assert_eq!(run.kinds.len(), 7);
     assert_eq!(run.loaded.map(|(keys, _)| keys), Some(40));
     assert_eq!(run.seconds.iter().map(|second| second.succeeded).sum::<u64>(), 900);
+    let fewer = [&names[..], &["127.0.0.1:1".to_owned()]].concat();
+    assert!(measured(&plan(&words), &fewer).unwrap_err().contains("connect to 127.0.0.1:1:"));
     let open =
         plan(&"--rate 400 --requests 200 --warm-up 0 --clients 4".split(' ').collect::<Vec<_>>());
     assert_eq!(open.length, Length::Requests(200));

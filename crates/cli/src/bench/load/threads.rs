@@ -197,7 +197,7 @@ impl Part {
         sockets.run(&mut driver, |driver| hand_in(driver.tally.take_seconds(false)))?;
         let took = origin.elapsed().as_secs_f64();
         hand_in(driver.tally.take_seconds(true));
-        let (lateness, lost) = (driver.lateness(), sockets.lost);
+        let (lateness, lost) = (driver.lateness(), driver.lost);
         let busy = watch.elapsed().as_secs_f64() / took.max(1e-9);
         Ok(End { tally: driver.tally, lateness, lost, busy })
     }

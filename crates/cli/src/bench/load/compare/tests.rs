@@ -67,6 +67,7 @@ fn one_long_stall_is_not_called_noise() {
     stalled[7] = 2e6;
     assert_eq!(judge(&calm, &stalled).of(1_000.0), Judgement::Unknown);
     assert_eq!(Judgement::Differs(-0.05, 0.08).of(0.789), Judgement::Unknown);
+    assert_eq!(Judgement::Differs(5.46, 12.91).of(45.0), Judgement::DiffersOtherwise);
     assert!(matches!(judge(&calm, &calm).of(1.0), Judgement::Noise(..)));
 }
 

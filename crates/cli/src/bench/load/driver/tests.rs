@@ -211,6 +211,10 @@ fn the_password_comes_first() {
     assert_eq!(asked(&mut driver, 0)[0][0], "GET");
     driver.down(0, MS, "gone");
     driver.up(0);
+    let full = driver.received(0, b"-ERR max number of clients reached\r\n", MS);
+    assert!(matches!(full, Err(Refusal::Broken(_))));
+    driver.down(0, MS, "full");
+    driver.up(0);
     let wrong = driver.received(0, b"-WRONGPASS no\r\n", MS);
     assert_eq!(wrong, Err(Refusal::Password("WRONGPASS no".into())));
 }
@@ -269,4 +273,31 @@ fn a_password_that_is_not_answered_is_not_waited_for_for_ever() {
     driver.up(0);
     assert!(driver.overdue(MS).is_empty());
     assert!(driver.overdue(6_002 * MS) == [0] && driver.is_forsaken(6_002 * MS));
+}
+
+#[test]
+fn a_key_that_is_missed_is_told_whatever_the_operation() {
+    let missed: [(&str, Kind, &[u8]); 3] = [
+        ("rmw=1", Kind::ReadModifyWrite, b"$-1\r\n+OK\r\n"),
+        ("del=1", Kind::Del, b":0\r\n"),
+        ("scan=1", Kind::Scan, b"*2\r\n$1\r\nx\r\n$-1\r\n"),
+    ];
+    for (mix, kind, replies) in missed {
+        let mut driver = Driver::new(rules(1_000 * MS), source(mix, 10), Pace::Closed, 1);
+        driver.up(0);
+        driver.fill(0);
+        driver.received(0, replies, MS).unwrap();
+        assert_eq!(driver.tally.kinds[&kind].nothing, 1, "{mix}");
+    }
+}
+
+#[test]
+fn trouble_that_is_over_within_the_warm_up_is_not_told() {
+    let rules = Rules { warm: 100 * MS, ..rules(1_000 * MS) };
+    let open = Pace::Open(Schedule::new(1, 0, 1, 60_000 * MS));
+    let mut driver = Driver::new(rules, source("get=1", 10), open, 1);
+    driver.up(0);
+    driver.fill(50 * MS);
+    driver.down(0, 60 * MS, "gone");
+    assert_eq!((driver.lateness().longest, driver.lost), (0, 0));
 }

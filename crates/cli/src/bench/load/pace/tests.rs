@@ -48,7 +48,6 @@ fn what_waits_beyond_the_bound_is_given_up_and_counted() {
     assert_eq!(schedule.waiting(1_000 * MS), 1_001);
     assert_eq!(schedule.take(1_000 * MS, NEVER), Some(900 * MS));
     assert_eq!(schedule.dropped, 900);
-    assert_eq!(schedule.latest, 100 * MS);
     // A pause of a year takes no time to go through.
     let year = 365 * 24 * 3_600 * 1_000 * MS;
     assert!(schedule.take(year, NEVER).is_some());
