@@ -3,7 +3,7 @@
 use crate::Failure;
 use crate::login::Login;
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -94,6 +94,13 @@ fn under_tls(stream: TcpStream, address: &str) -> std::io::Result<Box<dyn Duplex
     Ok(Box::new(StreamOwned::new(connection.map_err(std::io::Error::other)?, stream)))
 }
 
+/// After so long the next address of a name is tried.
+const GREETING: Duration = Duration::from_secs(3);
+
+fn unreached(address: &str, why: &std::io::Error) -> Failure {
+    format!("cannot connect to {address}: {why}; is a node running there?")
+}
+
 /// A connection to one node.
 pub(crate) struct Client {
     address: String,
@@ -110,25 +117,64 @@ impl Client {
         Client::within(address, login, PATIENCE)
     }
 
-    /// The same; no answer is waited for longer than `patience`.
+    /// The same; no answer is waited for longer than `patience`. A name may stand for several nodes, as that of a
+    /// service does: the first that greets is taken.
     pub(crate) fn within(
         address: &str,
         login: &Login,
         patience: Duration,
     ) -> Result<Client, Failure> {
-        let failed = |e| format!("cannot connect to {address}: {e}; is a node running there?");
-        let stream = TcpStream::connect(address).map_err(failed)?;
+        let places = address.to_socket_addrs().map_err(|e| unreached(address, &e))?;
+        Client::among(&places.collect::<Vec<_>>(), (address, login), (GREETING, patience))
+    }
+
+    /// If none greets within `greeting`, the first that can be reached is waited for.
+    fn among(
+        places: &[SocketAddr],
+        (address, login): (&str, &Login),
+        (greeting, patience): (Duration, Duration),
+    ) -> Result<Client, Failure> {
+        let short = greeting.min(patience);
+        let quickly = |place| {
+            let stream = TcpStream::connect_timeout(place, short).ok()?;
+            Client::greet(stream, (address, login), (short, patience)).ok()
+        };
+        if let Some(client) = places.iter().filter(|_| places.len() > 1).find_map(quickly) {
+            return Ok(client);
+        }
+        let each = patience / u32::try_from(places.len().max(1)).unwrap_or(u32::MAX);
+        let none = Err(std::io::ErrorKind::NotFound.into());
+        let stream = places
+            .iter()
+            .fold(none, |found, place| found.or_else(|_| TcpStream::connect_timeout(place, each)));
+        let stream = stream.map_err(|e| unreached(address, &e))?;
+        Client::greet(stream, (address, login), (patience, patience))
+    }
+
+    fn greet(
+        stream: TcpStream,
+        (address, login): (&str, &Login),
+        (first, patience): (Duration, Duration),
+    ) -> Result<Client, Failure> {
+        let failed = |e| unreached(address, &e);
+        let socket = stream.try_clone().map_err(failed)?;
         stream.set_nodelay(true).map_err(failed)?;
-        stream.set_read_timeout(Some(patience)).map_err(failed)?;
+        stream.set_read_timeout(Some(first)).map_err(failed)?;
         stream.set_write_timeout(Some(patience)).map_err(failed)?;
         let stream = under_tls(stream, address).map_err(failed)?;
         let replies = ReplyParser::new();
-        let (address, words) = (address.to_owned(), login.words());
-        let mut client = Client { address, login: login.clone(), stream, replies, is_owed: false };
+        let words = login.words();
+        let mut client = Client {
+            address: address.to_owned(),
+            login: login.clone(),
+            stream,
+            replies,
+            is_owed: false,
+        };
         let mut hello = vec!["HELLO", "3"];
         hello.extend(words.iter().flatten().map(String::as_str));
         match client.ask(&hello) {
-            Ok(_) => Ok(client),
+            Ok(_) => socket.set_read_timeout(Some(patience)).map(|()| client).map_err(failed),
             Err(text) if text.starts_with("NOAUTH") => Err(format!(
                 "{} wants a password: give it by --password or ATOLL_PASSWORD, or `requirepass` in node.toml",
                 client.address
@@ -199,3 +245,6 @@ impl Client {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -94,8 +94,10 @@ impl Signals {
     }
 
     /// The same, and SIGHUP does nothing from now on, as in Redis: hooks send it to all nodes after a rotation.
+    /// Nor does SIGXFSZ: a write beyond the limit of a file's size fails, and the node says so.
     pub(crate) fn of_a_server() -> Result<Signals, Failure> {
         drop(on(SignalKind::hangup())?); // The handler stays.
+        drop(on(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
         Signals::listen()
     }
 

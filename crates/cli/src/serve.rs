@@ -52,7 +52,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     if args.replace.is_some() && seed.is_none() {
         return Err("--replace is for a node that joins: its configuration has a `seed`".into());
     }
-    let options = NodeOptions { founds, ..options(config) };
+    let options = NodeOptions { founds, stopped: Some(&STOPPED), ..options(config) };
     let runtime = nodes::runtime()?;
     let mut signals = runtime.block_on(async { nodes::Signals::of_a_server() })?;
     let handle = match seed {

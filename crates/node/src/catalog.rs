@@ -43,8 +43,8 @@ pub(crate) use room::Room;
 pub(crate) use shared::{NOTIFY, Shared};
 pub(crate) use witness::witness_zone;
 
-/// At most this many partitions of all keyspaces; each costs a group on three nodes, and a few hundred bytes in each
-/// node's `Base`.
+/// At most this many partitions of all keyspaces; each costs a group on three nodes, and its contract in each
+/// node's `Base`: some forty bytes, and what stands after AT.
 pub(crate) const MAX_PARTITIONS: u64 = 4096;
 /// About how many bytes the catalog's snapshot has for each.
 const EACH: u64 = 64;

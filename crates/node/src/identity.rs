@@ -54,7 +54,12 @@ pub(crate) fn probation(now: Now, config: &Config) -> Instant {
 /// About how much of the log a record of the node's own takes: beside idle groups they may be most of what is logged.
 pub(crate) fn weight(record: &Record, config: &Config) -> u64 {
     match record {
-        Record::Base { replicas, .. } => 48 * replicas.len() as u64,
+        Record::Base { replicas, .. } => {
+            let places = replicas.iter().flat_map(|it| &it.keyspace.contract.places);
+            let places: u64 = places.map(|it| 1 + it.len() as u64).sum();
+            // One is written whenever the log has been cleaned, and must not call for the next cleaning.
+            48 * replicas.len() as u64 + places.min(config.snapshot_bytes / 4)
+        }
         Record::Moves(Moves { founders, gone }) => 4 * (founders.len() + gone.len()) as u64,
         // Each is a batch. But snapshots make peers write notes: a few of those must not call for the next snapshot.
         Record::Noted { .. } => (config.snapshot_bytes / 64).min(4_096),

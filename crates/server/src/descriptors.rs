@@ -2,7 +2,6 @@
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 use std::os::fd::AsRawFd;
-use tokio::net::TcpStream;
 
 /// This part of them is kept for files and for links between nodes.
 const KEPT_PART: usize = 4;
@@ -16,8 +15,9 @@ pub(crate) fn raise_limit() {
     }
 }
 
-/// Whether a connection may stay. Nothing is counted: the kernel gives out the lowest number that is free.
-pub(crate) fn can_spare(stream: &TcpStream) -> bool {
+/// Whether a connection, or a file that waits to be freed, may stay. Nothing is counted: the kernel gives out the
+/// lowest number that is free.
+pub(crate) fn can_spare(stream: &impl AsRawFd) -> bool {
     let all = all();
     usize::try_from(stream.as_raw_fd()).is_ok_and(|number| number < all - all / KEPT_PART)
 }
@@ -25,6 +25,11 @@ pub(crate) fn can_spare(stream: &TcpStream) -> bool {
 /// How many files of tables may be open: half of what is kept.
 pub(crate) fn for_tables() -> usize {
     all() / KEPT_PART / 2
+}
+
+/// How many files of the log may be open, with two descriptors each.
+pub(crate) fn for_log() -> usize {
+    (all() / KEPT_PART / 32).max(4)
 }
 
 /// How many of what is kept go to strangers who greet at the port for peers; and as many to HTTP, since a probe that

@@ -1,19 +1,20 @@
 //! The real disk: flat files in one folder, owned by one process.
 
 mod chill;
+mod handles;
 mod trash;
 mod untouched;
 
 pub(crate) use chill::Chill;
 pub use untouched::Untouched;
 
+use handles::{Handle, Handles};
 use rustix::fs::{Advice, fadvise};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -35,15 +36,13 @@ pub struct FileDisk {
     folder: PathBuf,
     /// The folder itself, whatever has its name now.
     own: File,
-    files: BTreeMap<String, Arc<File>>,
-    most_open: usize,
-    /// Whether it has closed files for that: then one that is not open may have been.
-    has_closed: bool,
+    handles: Handles,
     /// What its [readers](Disk::reader) have found.
     pub(crate) chill: Arc<Chill>,
-    /// If whole sectors are written past the page cache: the handles for it, `None` where the file system has no such
-    /// way.
-    direct: Option<BTreeMap<String, Option<File>>>,
+    /// Whether whole sectors are written past the page cache.
+    is_direct: bool,
+    /// Whether nothing is ever synced.
+    is_scratch: bool,
     trash: Trash,
     _lock: File,
 }
@@ -113,12 +112,11 @@ impl FileDisk {
         let folder = folder.to_path_buf();
         Ok(FileDisk {
             own,
-            most_open: usize::MAX,
-            has_closed: false,
             folder,
-            files: BTreeMap::new(),
+            handles: Handles::new(usize::MAX),
             chill: Arc::default(),
-            direct: None,
+            is_direct: false,
+            is_scratch: false,
             trash: Trash::default(),
             _lock: lock,
         })
@@ -130,37 +128,33 @@ impl FileDisk {
     /// what was synced.
     #[must_use]
     pub fn direct(self) -> FileDisk {
-        FileDisk { direct: Some(BTreeMap::new()), ..self }
+        FileDisk { is_direct: true, ..self }
     }
 
-    /// Keeps no more files open than this, two at least. Only for files that are never synced: an error of the kernel's
+    /// Keeps no more files open than this, two at least, beside those that wait for a sync: an error of the kernel's
     /// writing may go unheard while one is closed.
     #[must_use]
     pub(crate) fn sparing(self, most_open: usize) -> FileDisk {
-        FileDisk { most_open: most_open.max(2), ..self }
+        FileDisk { handles: Handles::new(most_open.max(2)), ..self }
     }
 
-    /// Writes past the page cache if that can be done; false if nothing was written.
-    fn write_direct(&mut self, file: &str, offset: u64, bytes: &[u8]) -> io::Result<bool> {
+    /// For files that wait for no sync.
+    #[must_use]
+    pub(crate) fn scratch(self) -> FileDisk {
+        FileDisk { is_scratch: true, ..self }
+    }
+
+    fn write(&mut self, file: &str, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let whole = offset.is_multiple_of(SECTOR as u64)
             && bytes.len().is_multiple_of(SECTOR)
             && bytes.as_ptr().align_offset(PAGE) == 0;
-        let Some(handles) = self.direct.as_mut().filter(|_| whole) else { return Ok(false) };
-        if !handles.contains_key(file) {
-            let path = within(&self.own, &self.folder)?.join(file);
-            // Or one file would be written, and another synced.
-            let is_same = self.files.get(file).is_none_or(|open| is_at(open, &path));
-            handles.insert(file.to_owned(), if is_same { open_direct(&path)? } else { None });
+        let path = || Ok(within(&self.own, &self.folder)?.join(file));
+        let handle = self.handles.get(file, true, path)?;
+        handle.is_unsynced = !self.is_scratch;
+        if self.is_direct && whole && handle.write_direct(offset, bytes, path)? {
+            return Ok(());
         }
-        let Some(handle) = &handles[file] else { return Ok(false) };
-        match handle.write_all_at(bytes, offset) {
-            // The device has larger sectors: written the other way, from now on.
-            Err(e) if e.kind() == io::ErrorKind::InvalidInput => {
-                handles.insert(file.to_owned(), None);
-                Ok(false)
-            }
-            written => written.map(|()| true),
-        }
+        handle.file.write_all_at(bytes, offset)
     }
 
     fn failed(&self, verb: &'static str, file: &str) -> impl FnOnce(io::Error) -> DiskError {
@@ -170,22 +164,8 @@ impl FileDisk {
         }
     }
 
-    fn handle(&mut self, file: &str, create: bool) -> io::Result<&Arc<File>> {
-        assert!(!file.contains('/') && file != LOCK, "not a name of a flat file: {file}");
-        if !self.files.contains_key(file) {
-            if self.files.len() >= self.most_open {
-                self.files.extract_if(.., |_, it| Arc::strong_count(it) == 1).next();
-                self.has_closed = true;
-            }
-            let opened = OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create(create)
-                .truncate(false)
-                .open(within(&self.own, &self.folder)?.join(file))?;
-            self.files.insert(file.to_owned(), Arc::new(opened));
-        }
-        Ok(&self.files[file])
+    fn handle(&mut self, file: &str, create: bool) -> io::Result<&mut Handle> {
+        self.handles.get(file, create, || Ok(within(&self.own, &self.folder)?.join(file)))
     }
 }
 
@@ -198,11 +178,15 @@ fn is_alone(folder: &Path, locked: Result<(), TryLockError>) -> Result<(), Folde
     }
 }
 
-/// Syncs a folder above the `own` one; if it may only be passed through, the whole file system.
+/// Syncs a folder above the `own` one. If it may only be passed through, or is of an image that knows no syncs
+/// (squashfs), the whole file system of the own.
 fn sync_above(own: &File, above: &Path) -> io::Result<()> {
-    match File::open(above) {
-        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => Ok(rustix::fs::syncfs(own)?),
-        opened => opened?.sync_all(),
+    use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem};
+    match File::open(above).and_then(|it| it.sync_all()) {
+        Err(e) if matches!(e.kind(), PermissionDenied | InvalidInput | ReadOnlyFilesystem) => {
+            Ok(rustix::fs::syncfs(own)?)
+        }
+        synced => synced,
     }
 }
 
@@ -256,39 +240,26 @@ fn unless_gone<T: Default>(done: io::Result<T>) -> io::Result<T> {
     done.or_else(|e| if e.kind() == io::ErrorKind::NotFound { Ok(T::default()) } else { Err(e) })
 }
 
-/// A handle that writes past the page cache; `None` where the file system has none.
-fn open_direct(path: &Path) -> io::Result<Option<File>> {
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(false);
-    options.custom_flags(rustix::fs::OFlags::DIRECT.bits().cast_signed());
-    match options.open(path) {
-        Err(e) if e.kind() == io::ErrorKind::InvalidInput => Ok(None),
-        opened => opened.map(Some),
-    }
-}
-
 impl Disk for FileDisk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
-        let needed = |name: &str| storage::log::is_segment(name) && !self.files.contains_key(name);
+        let needed =
+            |name: &str| storage::log::is_segment(name) && self.handles.open(name).is_none();
         let mut all =
             unless_gone(files_in(&self.folder, needed)).map_err(self.failed("list", ""))?;
-        all.retain(|(name, _)| {
-            self.files.get(name).is_none_or(|it| is_at(it, &self.folder.join(name)))
-        });
+        all.retain(|(name, _)| !self.handles.is_displaced(name, &self.folder.join(name)));
         Ok(all)
     }
 
     fn read_at(&mut self, file: &str, offset: u64, into: &mut [u8]) -> Result<(), DiskError> {
-        let done = self.handle(file, false).and_then(|it| it.read_exact_at(into, offset));
+        let done = self.handle(file, false).and_then(|it| it.file.read_exact_at(into, offset));
         done.map_err(self.failed("read", file))
     }
 
     fn reader(&mut self, file: &str) -> Option<ReadAt> {
-        if self.files.values().filter(|it| Arc::strong_count(it) > 1).count() >= self.most_open / 2
-        {
-            return None; // A reader keeps its file open.
+        if !self.handles.can_lend() {
+            return None;
         }
-        let handle = Arc::clone(self.handle(file, true).ok()?); // The first write will say why not.
+        let handle = Arc::clone(&self.handle(file, true).ok()?.file); // The first write will say why not.
         let (chill, file) = (Arc::clone(&self.chill), self.folder.join(file).display().to_string());
         Some(Box::new(move |offset, into| {
             let begun = Instant::now();
@@ -301,22 +272,19 @@ impl Disk for FileDisk {
     fn uncache(&mut self, file: &str) {
         let Ok(handle) = self.handle(file, false) else { return }; // The read will say why.
         for advice in [Advice::Random, Advice::DontNeed] {
-            let _ = fadvise(handle, 0, None, advice);
+            let _ = fadvise(&handle.file, 0, None, advice);
         }
     }
 
     fn write_at(&mut self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        let write = || match self.write_direct(file, offset, bytes)? {
-            true => Ok(()),
-            false => self.handle(file, true)?.write_all_at(bytes, offset),
-        };
-        BACKLOG.with_room(write).map_err(self.failed("write", file))
+        let done = BACKLOG.with_room(|| self.write(file, offset, bytes));
+        done.map_err(self.failed("write", file))
     }
 
     /// `fdatasync`: data, and the length if it changed, but not the times, so that a write into a segment
     /// that was written with zeros costs no journal commit.
     fn sync(&mut self, file: &str) -> Result<(), DiskError> {
-        let done = self.handle(file, false).and_then(|it| it.sync_data());
+        let done = self.handle(file, false).and_then(Handle::sync);
         done.map_err(self.failed("sync", file))
     }
 
@@ -327,13 +295,13 @@ impl Disk for FileDisk {
     /// The name goes at once, the blocks [afterwards](trash). Not so of a file that was never opened, as the tables of
     /// an earlier life: a start needs their room.
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
-        if self.has_closed {
+        if self.handles.has_closed(file) {
             unless_gone(self.handle(file, false).map(drop)).map_err(self.failed("remove", file))?;
         }
-        let direct = self.direct.as_mut().and_then(|handles| handles.remove(file)).flatten();
-        let last = self.files.remove(file).or(direct.map(Arc::new));
         let path = self.folder.join(file);
-        if last.as_ref().is_none_or(|open| is_at(open, &path)) {
+        let (is_displaced, last) =
+            (self.handles.is_displaced(file, &path), self.handles.remove(file));
+        if !is_displaced {
             unless_gone(std::fs::remove_file(path)).map_err(self.failed("remove", file))?;
         }
         if let Some(last) = last.and_then(Arc::into_inner) {

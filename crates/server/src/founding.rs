@@ -9,6 +9,7 @@ use crate::tls::{HANDSHAKE, Tls};
 use std::io::ErrorKind::InvalidData;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::atomic::Ordering;
 use stdx::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::LocalOptions;
@@ -16,6 +17,7 @@ use wire::frame::{HEADER, VERSION};
 
 /// A peer pauses for a second at most, and its kernel repeats an unanswered `SYN` within two.
 const LISTEN: Duration = Duration::from_millis(3_500);
+const GLANCE: Duration = Duration::from_millis(5);
 
 /// What a founding node does if its folder is empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -48,8 +50,21 @@ pub(crate) fn admit(options: &NodeOptions, peers: std::net::TcpListener) -> Resu
     runtime.block_on(async {
         let peers = TcpListener::from_std(peers).map_err(failed)?;
         let objection = objection(peers, tls.map(Rc::new), options);
-        tokio::time::timeout(LISTEN, objection).await.map_or(Ok(()), Err)
+        tokio::select! {
+            biased;
+            why = stop(options) => Err(why),
+            why = objection => Err(why),
+            () = tokio::time::sleep(LISTEN) => Ok(()),
+        }
     })
+}
+
+/// Until the operator, who has read what is about to happen, says no.
+async fn stop(options: &NodeOptions) -> StartError {
+    while !options.stopped.is_some_and(|it| it.load(Ordering::Relaxed)) {
+        tokio::time::sleep(GLANCE).await;
+    }
+    StartError::Stopped(options.dir.clone())
 }
 
 /// Until a node dials that counts, or may.

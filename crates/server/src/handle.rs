@@ -261,7 +261,8 @@ pub(crate) fn start_with<P: Served, J: Journal>(
     + 'static,
 ) -> Result<NodeHandle, StartError> {
     crate::descriptors::raise_limit();
-    let disk = FileDisk::open(&options.dir).map_err(StartError::Folder)?.direct();
+    let disk = FileDisk::open(&options.dir).map_err(StartError::Folder)?;
+    let disk = disk.direct().sparing(crate::descriptors::for_log());
     let tls = options.tls.as_ref().map(Tls::load).transpose().map_err(StartError::Tls)?;
     let no_chance = |e| StartError::Machine("read /dev/urandom", e);
     let seed = u64::from_le_bytes(clock::chance().map_err(no_chance)?);

@@ -7,6 +7,7 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use stdx::{Duration, NodeId};
 
 /// Where a node listens. Port 0 lets the machine choose.
@@ -31,6 +32,8 @@ pub struct NodeOptions {
     pub dir: PathBuf,
     /// What it does if that is empty, unless it joins.
     pub founds: Founds,
+    /// Once it is set, an empty folder stays empty.
+    pub stopped: Option<&'static AtomicBool>,
     /// Clients beyond this are refused; Redis' `maxclients`.
     pub max_clients: usize,
     /// TLS, if anybody is to speak it.
@@ -65,6 +68,7 @@ impl NodeOptions {
     pub fn new(config: node::Config, dir: PathBuf) -> NodeOptions {
         let log = storage::LogConfig::default();
         NodeOptions {
+            stopped: None,
             config,
             dir,
             founds: Founds::default(),
@@ -97,6 +101,8 @@ pub enum StartError {
     Empty(PathBuf, Option<NodeId>),
     /// The folder is empty, and TLS fails with one who dials, and may be of the cluster: who and why.
     Unintelligible(SocketAddr, String),
+    /// The folder is empty, and the node was stopped before it had founded a cluster there.
+    Stopped(PathBuf),
     /// No node of the cluster has let it join: why.
     NotInvited(String),
     /// The machine refused something else: what and why.
@@ -118,6 +124,9 @@ impl fmt::Display for StartError {
             ),
             StartError::Listen(whom, address, e) => {
                 write!(f, "cannot listen for {whom} on {address}: {e}")
+            }
+            StartError::Stopped(folder) => {
+                write!(f, "stopped: no cluster was founded in {}", folder.display())
             }
             StartError::Tls(e) => write!(f, "cannot set up TLS: {e}"),
             StartError::Folder(e) => e.fmt(f),

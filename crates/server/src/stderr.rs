@@ -61,6 +61,9 @@ pub fn drain() {
 
 /// [`drain`]s, and ends the process by `SIGABRT`.
 pub fn abort() -> ! {
+    if std::process::id() == 1 {
+        exit(128 + rustix::process::Signal::ABORT.as_raw()); // It is spared its own signals, and would end by a trap.
+    }
     drain();
     std::process::abort()
 }

@@ -40,7 +40,7 @@ impl Tables {
     pub(crate) fn open(options: &NodeOptions) -> Result<Tables, StartError> {
         let folder = options.dir.join(FOLDER);
         let disk = FileDisk::open(&folder).map_err(StartError::Folder)?;
-        let disk = disk.sparing(crate::descriptors::for_tables());
+        let disk = disk.scratch().sparing(crate::descriptors::for_tables());
         let pages = (options.config.tables.cache / 32).min(MOST_PAGES);
         let config = EngineConfig {
             page_bytes: usize::try_from(pages).expect("bounded by a constant"),

@@ -117,3 +117,14 @@ fn stop(handle: NodeHandle) {
     handle.stop();
     handle.join().unwrap();
 }
+
+#[test]
+fn a_founder_that_is_stopped_while_it_listens_founds_nothing() {
+    static STOPPED: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(true);
+    let dir = tempfile::tempdir().unwrap();
+    let (founds, stopped) = (crate::Founds::UnlessMissed, Some(&STOPPED));
+    let options = NodeOptions { founds, stopped, ..options("blue", 1, dir.path(), Vec::new()) };
+    let peers = std::net::TcpListener::bind(any().peer).unwrap();
+    peers.set_nonblocking(true).unwrap();
+    assert!(matches!(crate::founding::admit(&options, peers), Err(StartError::Stopped(_))));
+}

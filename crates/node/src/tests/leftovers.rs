@@ -117,6 +117,25 @@ fn a_node_that_only_notes_what_others_write_releases_its_log_and_then_rests() {
 }
 
 #[test]
+fn nor_is_the_log_kept_for_bounds_that_each_partition_names_anew() {
+    for snapshot_bytes in [256 << 10, 16 << 10] {
+        let mut alone = cluster(&[""], move |it| Config { snapshot_bytes, ..it });
+        let bounds: Vec<String> = (100..130).map(|it| format!("{it}{}", "b".repeat(50))).collect();
+        alone.does(&format!("KEYSPACE CREATE o PARTITION BY range AT {}", bounds.join(",")));
+        for _ in 0..80 {
+            alone.does("KEYSPACE CREATE brief");
+            alone.does("KEYSPACE DROP brief");
+            alone.pass(100);
+            assert!(alone.log_bytes(0) < 2 << 20, "{} bytes", alone.log_bytes(0));
+        }
+        alone.pass(5_000);
+        let before = alone.core(0).logged;
+        alone.pass(5_000);
+        assert_eq!(alone.core(0).logged, before, "it never rests");
+    }
+}
+
+#[test]
 fn groups_in_memory_take_nothing_of_the_cache_that_a_start_has_for_tables_on_disk() {
     let mut alone = cluster(&[""], |mut config| {
         config.tables.cache = 8 << 20;

@@ -196,13 +196,41 @@ fn nothing_is_written_into_a_folder_that_has_taken_the_name() {
     assert!(disk.write_at("wal", 0, b"abc").unwrap_err().reason.contains("replaced"));
 }
 
+fn open(disk: &FileDisk) -> Vec<u8> {
+    (0..20).filter(|n: &u8| disk.handles.open(&n.to_string()).is_some()).collect()
+}
+
+#[test]
+fn a_file_is_closed_only_once_it_is_synced_and_no_other_is_taken_for_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut disk = FileDisk::open(dir.path()).unwrap().direct().sparing(3);
+    for n in 0..10 {
+        disk.write_at(&n.to_string(), 0, &[n]).unwrap();
+        if n != 2 {
+            disk.sync(&n.to_string()).unwrap();
+        }
+        disk.read_at("0", 0, &mut [0]).unwrap();
+    }
+    assert_eq!(open(&disk), [0, 2, 9]);
+    std::fs::remove_file(dir.path().join("1")).unwrap();
+    assert!(disk.write_at("1", 0, &[1]).is_err());
+    disk.remove("1").unwrap();
+    disk.write_at("1", 0, &[1]).unwrap();
+
+    std::fs::rename(dir.path().join("4"), dir.path().join("3")).unwrap();
+    assert!(disk.list().unwrap().iter().all(|(name, _)| name != "3"), "it is another");
+    assert!(disk.read_at("3", 0, &mut [0]).is_err());
+    disk.remove("3").unwrap();
+    assert!(dir.path().join("3").exists());
+}
+
 #[test]
 fn many_files_are_used_with_few_descriptors() {
     let dir = tempfile::tempdir().unwrap();
-    let mut disk = FileDisk::open(dir.path()).unwrap().sparing(6);
+    let mut disk = FileDisk::open(dir.path()).unwrap().scratch().sparing(6);
     let readers: Vec<_> = (0..20).filter_map(|n| disk.reader(&n.to_string())).collect();
     (0..20).for_each(|n| disk.write_at(&n.to_string(), 0, &[n]).unwrap());
-    assert_eq!((readers.len(), disk.files.len()), (3, 6));
+    assert_eq!((readers.len(), open(&disk).len()), (3, 6));
     for n in 0..20 {
         let mut into = [0xff];
         disk.read_at(&n.to_string(), 0, &mut into).unwrap();

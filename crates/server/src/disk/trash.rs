@@ -15,8 +15,9 @@ use std::time::{Duration, Instant};
 
 /// So many bytes are freed at a time.
 pub(super) const SLICE: u64 = 4 << 20;
-/// So many files wait at most. One more is freed by the caller.
+/// So many files wait at most, and so many when descriptors are scarce. One more is freed by the caller.
 const MOST: usize = 4096;
+const FEW: usize = 4;
 
 /// Of all folders of the process: a log may need the room of a table.
 pub(crate) static BACKLOG: Backlog = Backlog::new();
@@ -98,7 +99,8 @@ impl Trash {
     /// Takes the last handle of a file that was removed from `folder`. Whatever fails here, the file is closed, and so
     /// freed at once.
     pub(super) fn put(&mut self, folder: &Path, file: File) {
-        if file.metadata().is_ok_and(|it| it.len() > SLICE) {
+        let may_wait = crate::descriptors::can_spare(&file) || BACKLOG.counts().files < FEW;
+        if may_wait && file.metadata().is_ok_and(|it| it.len() > SLICE) {
             BACKLOG.add();
             let mut counted = 0;
             BACKLOG.recount(&mut counted, to_be_freed(&file));
