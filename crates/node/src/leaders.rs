@@ -11,8 +11,8 @@
 //! that has caught up, never while members change; [`MOST`] groups at most in an interval. One that would not go is
 //! left alone for a while, since a group takes no writes while it is handed over; and a node that won nothing of what
 //! it was given is passed over, twice as long each time: it may reach nobody but this one. An operator's word
-//! (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys (`reshard`) or for a
-//! follower.
+//! (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys (`reshard`), for a
+//! follower or for a backup.
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
@@ -323,6 +323,13 @@ impl Node {
         }
     }
 
+    /// How often in a row a node has won nothing, if the group that it was given last may just be due again.
+    fn misses_of(&self, now: Now, node: NodeId) -> u32 {
+        let rest = self.leaders_interval() * LEFT_ALONE;
+        let recent = self.leaders.missed.get(&node).filter(|(_, until)| now.mono < *until + rest);
+        recent.map_or(0, |(misses, _)| *misses)
+    }
+
     /// Those who could be given a group. A node that is being stopped cannot wait to hear how they fare: in a rolling
     /// restart it may have begun a moment ago.
     fn able_peers(&self, now: Now) -> BTreeMap<NodeId, Standing> {
@@ -429,19 +436,23 @@ impl Node {
             let listens = !self.alive.is_on_probation(now, *node);
             (listens && group.raft.could_lead(now.mono, *replica)).then_some((*node, standing))
         });
-        // Of equals the first.
+        let mine = &all[&me];
+        // Who has to go cannot wait for one that has missed; and one in quarantine would decline. Of equals the first.
         let (to, best) = able.min_by_key(|(node, standing)| {
-            (core::cmp::Reverse(fitness(standing)), standing.leads, *node)
+            let misses = if mine.slow { self.misses_of(now, *node) } else { 0 };
+            let doubts = (standing.slow, misses, group.suspects(*node));
+            let doubts = Some(doubts).filter(|_| !planted.is(Mutant::HeirInQuarantine));
+            (doubts, core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         if self.leaders.resigned {
             return Some((to, true)); // Any is better than none; and one may seem slow only by its own last stop.
         }
-        let mine = &all[&me];
         if self.leaders.slow && !self.could_elect(group, mine) {
             return None;
         }
         // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.
-        let is_copied = self.is_copied(id) || group.raft.is_filling(now.mono);
+        let is_fetched = group.view.as_ref().is_some_and(|view| view.is_backup());
+        let is_copied = self.is_copied(id) || group.raft.is_filling(now.mono) || is_fetched;
         let is_copied = is_copied && !planted.is(Mutant::UprootCopy);
         let stays = group.chosen || self.is_new_leader(now, group) || is_copied;
         if stays && !mine.slow && !planted.is(Mutant::OverruleOperator) {

@@ -137,6 +137,9 @@ impl Node {
         let part = self.config.planted.is(Mutant::InstallPart);
         let complete = (last && staging.loading.whole()) || part;
         out.persist(Record::Chunk { group: id, index: mark.index, seq, bytes });
+        if seq == 0 {
+            self.lose_track(Some(id)); // Nothing is applied until it ends.
+        }
         if complete {
             self.drive(now, id, Input::Request(raft::Request::Installed { mark }), out);
         } else {
@@ -157,13 +160,17 @@ impl Node {
         group.view = None; // A view of the state that is gone.
         self.sweep.discard([core::mem::replace(&mut group.machine, staging.loading.machine)]);
         group.applied_term = mark.term;
-        group.compared = Default::default(); // The leader's state, whatever the one before was.
+        // The leader's state, whatever the one before was.
+        let was_quarantined = core::mem::take(&mut group.compared).quarantined;
         group.queue.clear();
         group.paused = None;
         group.reads.values_mut().for_each(|read| read.loading = None);
         group.snapshots += 1;
         let keyspace = group.info.keyspace.name.clone();
         let (index, bytes) = (mark.index, staging.bytes);
+        if was_quarantined {
+            Node::event(out, Event::Rebuilt { keyspace: keyspace.clone(), index });
+        }
         Node::event(out, Event::Snapshot { keyspace, index, bytes, received: true });
         self.keep_from(id, staging.first, bytes, out);
         self.weigh(id);

@@ -57,7 +57,7 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
         progress.loaded.as_ref().map(|it| (it.0, it.1.len())).hash(into);
         match &progress.flow {
             Flow::Probe { next, asked } => {
-                (0u8, next, asked.is_some(), progress.has_gap).hash(into);
+                (0u8, next, asked.is_some(), progress.has_gap, progress.probes).hash(into);
             }
             Flow::Replicate { next, inflight, .. } => {
                 (1u8, next).hash(into);

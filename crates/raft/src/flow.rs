@@ -15,6 +15,8 @@ use crate::step::Handled;
 use crate::{Entry, Ignored, LogId, Output, Raft};
 use protocol::{Effects, Instant, NodeId};
 
+/// A follower that passes over so many probes is taken to have no room: later ones have one entry.
+pub(crate) const FULL_PROBES: u8 = 2;
 /// The rest of a log is short if it is this part of a full message.
 const SHORT_PART: usize = 64;
 
@@ -56,7 +58,9 @@ impl Raft {
 
     /// How many bytes [`crate::Request::Room`] would let go to `peer` now.
     pub fn room_needed(&self, peer: NodeId) -> usize {
-        let most = self.config.max_append_bytes;
+        let progress = self.leads().and_then(|it| it.followers.get(&peer));
+        let is_short = progress.is_some_and(|it| it.probes == FULL_PROBES);
+        let most = if is_short { 0 } else { self.config.max_append_bytes };
         match self.due(peer) {
             Some(Due::Entries(prev)) => {
                 self.log.batch(prev.index + 1, most).map(Entry::bytes).sum()

@@ -254,6 +254,7 @@ impl Progress {
             confirmed: (0, now),
             sent_after: 0,
             has_gap: false,
+            probes: 0,
             has_installed: false,
             told: 0,
             priority: 0,

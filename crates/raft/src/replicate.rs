@@ -1,5 +1,6 @@
 //! Log replication, the leader's side: sections 3.5, 10.2 (batching, pipelining, parallel write).
 
+use crate::flow::FULL_PROBES;
 use crate::state::{Flow, Handover, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Entry, Ignored, Inflight, Kind, LogId, Message, Output, Raft, Record};
@@ -106,12 +107,15 @@ impl Raft {
         &mut self,
         now: Instant,
         peer: NodeId,
-        (prev, entries): (LogId, Vec<Entry>),
+        (prev, mut entries): (LogId, Vec<Entry>),
         out: &mut Effects<Raft>,
     ) {
         let (term, commit) = (self.term, self.commit_for(peer, self.commit));
         let leader = self.leader_mut().expect("it feeds");
         let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
+        if progress.probes == FULL_PROBES {
+            entries.truncate(1);
+        }
         progress.sent(prev.index + 1, &entries, now);
         (progress.sent_after, progress.loaded) = (leader.reads.round, None);
         progress.told = commit.min(prev.index + entries.len() as u64);
@@ -177,6 +181,7 @@ impl Raft {
         }
         let next = agreed.min(prev).max(progress.matched + 1);
         (progress.flow, progress.has_gap) = (Flow::Probe { next, asked: None }, true);
+        progress.probes = 0;
         self.feed(from, now, out);
         Ok(())
     }
@@ -211,7 +216,9 @@ impl Progress {
     /// Entries from `next` on have left.
     fn sent(&mut self, next: u64, entries: &[Entry], now: Instant) {
         match &mut self.flow {
-            Flow::Probe { asked, .. } => *asked = Some(now),
+            Flow::Probe { asked, .. } => {
+                (*asked, self.probes) = (Some(now), FULL_PROBES.min(self.probes + 1));
+            }
             Flow::Replicate { next: upcoming, inflight, moved } => {
                 if inflight.is_empty() {
                     *moved = now;
@@ -227,7 +234,7 @@ impl Progress {
     /// The follower matches up to `matched`; answers the transfer that this ends.
     fn acknowledged(&mut self, matched: u64, reach: u64, now: Instant) -> Option<u64> {
         assert!(matched >= self.matched, "an acknowledgement taken back");
-        self.matched = matched;
+        (self.matched, self.probes) = (matched, 0);
         match &mut self.flow {
             Flow::Probe { next, .. } => {
                 if matched + 1 >= *next {

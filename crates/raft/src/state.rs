@@ -151,6 +151,8 @@ pub(crate) struct Progress {
     pub(crate) sent_after: u64,
     /// It has rejected entries, and has passed over none in silence since: it takes what it lacks.
     pub(crate) has_gap: bool,
+    /// Probes since it last answered entries, up to [`crate::flow::FULL_PROBES`].
+    pub(crate) probes: u8,
     /// It has installed a snapshot since this log was last compacted.
     pub(crate) has_installed: bool,
     /// The commit index it was last told.

@@ -185,6 +185,8 @@ pub enum Mutant {
     IgnoreZone,
     /// node: a node that wins nothing of what it is handed is handed more as soon as any other.
     GiveAgain,
+    /// node: a leader that has to go chooses a replica that is being rebuilt, or has declined before, as soon as any.
+    HeirInQuarantine,
     /// node: chunks of snapshots leave as fast as they are asked for.
     SendAtOnce,
     /// node: a slow transfer keeps its view, whatever the log weighs meanwhile.

@@ -87,13 +87,20 @@ impl Conn {
 }
 
 impl Gateway {
-    /// A write is answered. The last of a crowd is followed by one more, whose low-water mark passes them all.
+    /// A write is answered.
     fn wrote(&mut self, group: GroupId, outcome: &Outcome) {
         const SHORT: usize = 1 << 10;
-        let remembered = &mut self.waits.remembered;
         if outcome.weight() > SHORT {
-            *remembered.entry(group).or_default() += crate::machine::memorable(outcome).weight();
+            let remembered = self.waits.remembered.entry(group).or_default();
+            *remembered += crate::machine::memorable(outcome).weight();
         }
+        self.follow_crowd(group);
+    }
+
+    /// A write has ended, answered or not. The last of a crowd is followed by one more, whose low-water mark passes
+    /// them all.
+    pub(super) fn follow_crowd(&mut self, group: GroupId) {
+        let remembered = &mut self.waits.remembered;
         if let Some(bytes) = remembered.get(&group).copied()
             && self.writes.low_water(group).is_none()
         {

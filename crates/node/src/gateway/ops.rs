@@ -99,6 +99,7 @@ impl Node {
     pub(crate) fn forget(&mut self, number: u64) -> Option<Op> {
         let op = self.gateway.take(number)?;
         self.gateway.waits.given_up(number, &op);
+        self.gateway.follow_crowd(op.group);
         let fences = !self.config.planted.is(Mutant::OvertakeUnknown);
         if fences && op.write && op.sent && op.forgotten.is_none() && !self.quorums.holds(op.group)
         {

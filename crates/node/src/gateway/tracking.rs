@@ -3,9 +3,10 @@
 //! **The promise.** A client that was told nothing since it read a key keeps a value that was the newest when this
 //! node last applied a write of the key's group: it hears of a write, through whichever node that came, when the
 //! replica here applies it. How far that is behind the write's acknowledgement is what replication takes, a heartbeat
-//! usually. Where this node cannot know, it says so at once: a key that it holds no replica of is declared stale right
-//! behind the reply; all keys are, in one word, when a leader of theirs is lost, when a group's state is replaced, or
-//! when keyspaces change; and when its leaders do not hear this node (`echo`).
+//! usually. Where this node cannot know, it says so at once: a key that it holds no replica of, or one that has yet
+//! to catch up with a start, a snapshot or a rebuild, is declared stale right behind the reply; all keys are, in one
+//! word, when a leader of theirs is lost, when a group's state is replaced, or when keyspaces change; and when its
+//! leaders do not hear this node (`echo`).
 //!
 //! A key is noted before it is asked for, so that no write falls between the answer and the note. One that is written
 //! while the answer is on its way is declared stale once more behind it ([`Node::confirm`]): else a client would keep
@@ -275,8 +276,10 @@ impl Node {
         tracking.asked = kept.map(|(group, _, key)| (group, Bytes::from(key))).collect();
         // Only what a replica here will hear of.
         let is_behind = tracked.is_behind;
-        let follows = |group: &GroupId| {
-            let full = self.groups.get(group).filter(|group| !group.info.is_witness());
+        let follows = |id: &GroupId| {
+            let full = self.groups.get(id).filter(|group| !group.info.is_witness());
+            let full = full.filter(|group| !group.is_quarantined() && group.staging.is_none());
+            let full = full.filter(|_| !self.census.behind.contains_key(id));
             // A learner does not miss its leader.
             let voter = full.filter(|group| group.raft.configuration().votes(group.info.replica));
             !is_behind && voter.is_some_and(|group| group.leader_node().is_some())

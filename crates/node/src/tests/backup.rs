@@ -650,6 +650,7 @@ fn the_head_of_one_leader_is_not_followed_by_the_keys_of_the_next() {
 fn a_node_that_has_missed_a_split_backs_up_no_half() {
     let mut trio = Trio::after(&["MSET a 1 z 1"]);
     let mut taken = trio.backup(2, "default", |_| ()).unwrap();
+    trio.turns(10); // The leader hears that it is over.
     trio.without_the_third(&["KEYSPACE SPLIT default AT m", "PING"]);
     trio.stop_the_catalog();
     let at = taken.index;

@@ -365,7 +365,8 @@ fn a_replica_that_a_snapshot_has_freed_from_quarantine_may_lead() {
     trio.turns(3_000);
     assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 2"]), "+OK");
     trio.turns(1_000);
-    assert_eq!((trio.leaders(DEFAULT_GROUP), trio.told(1, REBUILT)), (vec![1], 0));
+    assert_eq!((trio.leaders(DEFAULT_GROUP), trio.told(1, REBUILT)), (vec![1], 1));
+    assert!(trio.received(1));
 }
 
 /// More is written while it fetches the state than a log otherwise holds in memory.

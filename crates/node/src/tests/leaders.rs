@@ -434,6 +434,40 @@ fn who_resigns_hands_over_all_at_once_and_is_missed_by_nobody() {
     }
 }
 
+/// The first node leads `k0`, and the second, which would be its heir, is being rebuilt for long. If the leader's view
+/// is `taken` by a backup, it does not know that.
+fn beside_a_rebuild(bug: Planted, is_taken: bool) -> (Cluster, GroupId) {
+    let slowly = move |n| Config { transfer_rate: 100, chunk_bytes: 100, ..planted(bug)(n) };
+    let mut cluster = Cluster::new(3, slowly);
+    cluster.does("KEYSPACE CREATE k0");
+    (0..100).for_each(|key| cluster.does(&format!("SET k0:{key} {}", "v".repeat(100))));
+    cluster.does("KEYSPACE LEADER k0 TO 1");
+    cluster.does("KEYSPACE LEADER default TO 3");
+    cluster.pass(3 * SECOND);
+    if is_taken {
+        cluster.run(2, "ATOLL BACKUP BEGIN k0");
+    }
+    cluster.run(1, "ATOLL REBUILD k0");
+    cluster.pass(100);
+    let (group, _) = cluster.leaders().pop_last().expect("groups are led");
+    (cluster, group)
+}
+
+#[test]
+fn who_has_to_go_passes_over_a_replica_that_is_being_rebuilt() {
+    for (bug, goes) in [(Planted::NONE, true), (Planted::one(Mutant::HeirInQuarantine), false)] {
+        let (mut cluster, group) = beside_a_rebuild(bug, false);
+        cluster.nodes[0].as_mut().unwrap().0.request(Request::Resign).unwrap();
+        cluster.pass(20);
+        assert_eq!(cluster.leaders()[&group] == 2, goes);
+
+        let (mut cluster, group) = beside_a_rebuild(bug, true);
+        cluster.delays[0] = 200;
+        cluster.write_for(25 * SECOND, 1);
+        assert_eq!(cluster.leaders()[&group] == 2, goes);
+    }
+}
+
 impl Cluster {
     /// How many elections there are in so long a time.
     fn elections(&mut self, millis: u64) -> u64 {

@@ -36,6 +36,15 @@ impl Trio {
         (trio, leader, follower)
     }
 
+    /// A table in memory that takes many seconds to be copied; who leads it, and a follower.
+    pub(super) fn with_slow_copies() -> (Trio, usize, usize) {
+        let mut trio = Trio::with(256 << 10, |n| Config { transfer_rate: 1_000, ..small(4096)(n) });
+        (0..600).for_each(|key| assert_eq!(trio.run(0, 1, &[&format!("SET s{key} v")]), "+OK"));
+        trio.turns(10_000);
+        let leader = trio.led_by().expect("one leads");
+        (trio, leader, (leader + 1) % 3)
+    }
+
     /// Writes every `pause` ms while `n` fetches the state; the most bytes of entries that the leader held, and `n`.
     fn writes_during_a_rebuild(&mut self, leader: usize, n: usize, pause: usize) -> [usize; 2] {
         let mut most = [0; 2];

@@ -1,8 +1,10 @@
 //! Clients keep what they have read, and hear when it is no longer so.
 
 use super::*;
+use crate::Content;
 use crate::DEFAULT_GROUP;
 use alloc::collections::BTreeMap;
+use raft::Message;
 use stdx::Mutant;
 
 /// A trio at the newest level: the catalog changes no more.
@@ -273,6 +275,44 @@ fn what_was_read_before_a_rebuild_is_not_kept() {
     trio.commands(follower, 2, &["ATOLL REBUILD default"]);
     trio.turns(500);
     assert!(trio.given(follower, 1).contains("invalidate"));
+}
+
+#[test]
+fn nothing_is_kept_while_a_replica_is_rebuilt_or_filled_or_has_just_started() {
+    let (mut trio, leader, follower) = Trio::with_slow_copies();
+    let keeps = |trio: &mut Trio| {
+        trio.run(follower, 1, &["HELLO 3", "CLIENT TRACKING ON"]);
+        let said = trio.run(follower, 1, &["GET a"]);
+        trio.replies.clear();
+        !said.ends_with(A)
+    };
+    assert!(keeps(&mut trio));
+    trio.accuse(follower, leader);
+    assert_eq!(trio.given(follower, 1), ALL);
+    assert!(!keeps(&mut trio));
+    trio.turns(30_000);
+    assert!(keeps(&mut trio));
+
+    for has_started in [false, true] {
+        trio.cut = Some(NodeId(follower as u64 + 1));
+        trio.sets(leader, 1_000);
+        if has_started {
+            trio.start_again(follower, hostile::small(4096)(follower as u64 + 1));
+        }
+        trio.cut = None;
+        trio.loses = |it| matches!(it, Content::Raft { message: Message::Chunk { .. }, .. });
+        trio.turns(1_000);
+        assert_eq!(keeps(&mut trio), !has_started, "else it cannot know that it is behind");
+        trio.loses = |_| false;
+        assert!((0..30_000).any(|_| {
+            trio.turn();
+            trio.group(follower).staging.is_some()
+        }));
+        assert_eq!(trio.given(follower, 1).ends_with(ALL), !has_started);
+        assert!(!keeps(&mut trio));
+        trio.turns(60_000);
+        assert!(keeps(&mut trio));
+    }
 }
 
 #[test]

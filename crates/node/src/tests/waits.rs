@@ -507,11 +507,12 @@ fn what_a_crowd_was_given_is_not_kept_for_it() {
 
 #[test]
 fn nor_is_what_a_crowd_has_taken_without_waiting() {
-    assert!(!keeps_for_a_crowd(crate::LEVEL));
-    assert!(keeps_for_a_crowd(0), "release 0.1 could not read what ends that");
+    assert!(!keeps_for_a_crowd(crate::LEVEL, "SET last x"));
+    assert!(!keeps_for_a_crowd(crate::LEVEL, "SET lost x"), "its last write was given up");
+    assert!(keeps_for_a_crowd(0, "SET last x"), "release 0.1 could not read what ends that");
 }
 
-fn keeps_for_a_crowd(level: u16) -> bool {
+fn keeps_for_a_crowd(level: u16, last: &str) -> bool {
     let mut trio = Trio::with(1 << 20, |n| Config { level, ..config(n) });
     trio.turns(3_000);
     let leader = (0..3).find(|n| trio.group(*n).raft.is_leading()).unwrap();
@@ -521,7 +522,10 @@ fn keeps_for_a_crowd(level: u16) -> bool {
         trio.ask(at, Request::Open { conn: ConnId(conn), address: String::new() });
         trio.commands(at, conn, &["SET long x NX GET"]);
     }
-    trio.turns(200);
+    trio.loses = |it| wire::encode(it).windows(4).any(|bytes| bytes == b"lost");
+    trio.commands(at, 1, &[last]);
+    trio.turns(6_000);
+    assert_eq!(trio.given(at, 1).starts_with("-UNKNOWN"), last.contains("lost"));
     assert!((10..50).all(|conn| trio.given(at, conn).ends_with(&value)));
     trio.group(leader).machine.clone().freeze().len() > value.len()
 }
