@@ -387,16 +387,18 @@ impl Db {
             self.ordered.insert(Bytes::from(key));
         }
         let before = old.as_ref().and_then(|old| old.entry.expiry);
-        if before != expiry {
-            self.index(key, before, expiry);
-        }
+        self.index(key, before, expiry);
         if let Some(old) = old {
             self.remains.take(old.entry.value);
         }
     }
 
-    /// The expiry of `key` has changed.
+    /// The expiry of `key` may have changed.
+    #[inline]
     fn index(&mut self, key: &[u8], before: Option<u64>, after: Option<u64>) {
+        if before == after {
+            return;
+        }
         if let Some(at) = after {
             self.expiries.insert(at, Bytes::from(key));
         }

@@ -297,6 +297,15 @@ impl<'a> Writer<'a> {
         self.db.note(key, Change::Written { new: version == 1, expires: expiry.is_some() });
     }
 
+    /// As [`Writer::set`], of the value that is there.
+    pub(crate) fn expire(&mut self, key: &[u8], expiry: Option<u64>) {
+        let Some(value) = self.get(key).map(|entry| entry.value.clone()) else { return };
+        let lives = expiry.is_none_or(|at| at > self.cx.now_ms);
+        if !(lives && self.db.patch_expiry(key, self.cx, expiry)) {
+            self.set(key, value, expiry);
+        }
+    }
+
     /// As [`Writer::set`], for a value that this command has made element by element.
     pub(crate) fn store(&mut self, key: &[u8], value: Value, expiry: Option<u64>) {
         self.work().elements(value.len());

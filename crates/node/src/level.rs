@@ -49,6 +49,7 @@
 //! | 29 | entries of the tenth; more replicas than zones are spread evenly over those; |
 //! | | over quorums, deletions ask for outlines |
 //! | 30 | entries of the eleventh edition |
+//! | 31 | entries of the twelfth |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -63,7 +64,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 30;
+pub const LEVEL: u16 = 31;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -78,7 +79,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         27 => Edition::Eighth,
         28 => Edition::Ninth,
         29 => Edition::Tenth,
-        _ => Edition::Eleventh,
+        30 => Edition::Eleventh,
+        _ => Edition::Twelfth,
     }
 }
 

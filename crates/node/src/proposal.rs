@@ -42,6 +42,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Ninth => 0x47,
         Edition::Tenth => 0x48,
         Edition::Eleventh => 0x49,
+        Edition::Twelfth => 0x4a,
     }
 }
 

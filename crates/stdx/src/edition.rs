@@ -37,11 +37,14 @@ pub enum Edition {
     /// holes, long numbers, many arguments and names, and need room for what they quote or decode; who waits is
     /// not looked at after commands that bring nothing.
     Eleventh,
+    /// Level 31: a long string is paid for once in an entry, however often its expiry is changed; SORT that does not
+    /// sort turns a list around for DESC.
+    Twelfth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 11] = [
+    pub const ALL: [Edition; 12] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -53,9 +56,10 @@ impl Edition {
         Edition::Ninth,
         Edition::Tenth,
         Edition::Eleventh,
+        Edition::Twelfth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Eleventh;
+    pub const NEWEST: Edition = Edition::Twelfth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

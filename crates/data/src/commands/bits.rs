@@ -105,6 +105,18 @@ fn masked(bytes: &[u8], i: usize, range: &core::ops::Range<usize>, outside: bool
     })
 }
 
+/// The bytes that lie wholly within a range of bits.
+fn inner(range: &core::ops::Range<usize>) -> core::ops::Range<usize> {
+    let start = range.start.div_ceil(8);
+    start..start.max(range.end / 8)
+}
+
+/// The bytes that a range of bits touches, but for the first `words` of eight [inner] ones.
+fn around(range: &core::ops::Range<usize>, words: usize) -> impl Iterator<Item = usize> {
+    let first = inner(range).start;
+    (range.start / 8..first).chain(first + 8 * words..range.end.div_ceil(8))
+}
+
 fn bitcount(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let Some(bytes) = db.string(args.get(1))? else { return Ok(Reply::int(0)) };
     let range = if args.len() == 2 {
@@ -121,8 +133,10 @@ fn bitcount(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     };
     let whole = range.start / 8..range.end.div_ceil(8);
     db.work().bytes(whole.len());
-    let count = whole.map(|i| masked(bytes, i, &range, false).count_ones() as usize).sum::<usize>();
-    Ok(Reply::int(count))
+    let (words, _) = bytes[inner(&range)].as_chunks();
+    let within = words.iter().map(|word| u64::from_ne_bytes(*word).count_ones() as usize);
+    let around = around(&range, words.len()).map(|i| masked(bytes, i, &range, false).count_ones());
+    Ok(Reply::int(within.sum::<usize>() + around.sum::<u32>() as usize))
 }
 
 fn bitpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
@@ -142,11 +156,15 @@ fn bitpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
         if bits { 1 } else { 8 },
     );
     let skipped = if wanted { 0 } else { 0xff };
-    let mut found = (range.start / 8..range.end.div_ceil(8))
-        .inspect(|_| db.work().bytes(1))
-        .map(|i| (i, masked(bytes, i, &range, !wanted)))
-        .filter(|(_, byte)| *byte != skipped);
-    Ok(match found.next() {
+    let differs = |i| Some((i, masked(bytes, i, &range, !wanted))).filter(|it| it.1 != skipped);
+    // The first byte apart: only what lies before the one that is found is paid for.
+    let found = around(&range, 0).take(1).find_map(differs).or_else(|| {
+        let (words, _) = bytes[inner(&range)].as_chunks();
+        let passed = words.iter().take_while(|word| **word == [skipped; 8]).count();
+        around(&range, passed).find_map(differs)
+    });
+    db.work().bytes(found.map_or(range.end.div_ceil(8), |(i, _)| i + 1) - range.start / 8);
+    Ok(match found {
         Some((i, byte)) => {
             let bit = if wanted { byte.leading_zeros() } else { byte.leading_ones() };
             Reply::int(i * 8 + bit as usize)
@@ -157,14 +175,22 @@ fn bitpos(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     })
 }
 
+/// Behind its end `more` has zeros.
+fn fold(all: &mut [u8], more: &[u8], how: impl Fn(u8, u8) -> u8) {
+    let (beside, behind) = all.split_at_mut(more.len());
+    beside.iter_mut().zip(more).for_each(|(one, other)| *one = how(*one, *other));
+    behind.iter_mut().for_each(|one| *one = how(*one, 0));
+}
+
 fn bitop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     /// So many bytes take about a second.
     const FOLDED: usize = 1 << 30;
-    let fold: fn(u8, u8) -> u8 = match () {
-        () if args.is(1, "and") => |one, other| one & other,
-        () if args.is(1, "or") => |one, other| one | other,
-        () if args.is(1, "xor") => |one, other| one ^ other,
-        () if args.is(1, "not") => |one, _| !one,
+    let fold: fn(&mut [u8], &[u8]) = match () {
+        () if args.is(1, "and") => |all, more| fold(all, more, |one, other| one & other),
+        () if args.is(1, "or") => |all, more| fold(all, more, |one, other| one | other),
+        () if args.is(1, "xor") || args.is(1, "not") => {
+            |all, more| fold(all, more, |one, other| one ^ other)
+        }
         () => return Err(syntax()),
     };
     if args.is(1, "not") && args.len() != 4 {
@@ -176,16 +202,8 @@ fn bitop(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     Room::of(FOLDED.max(db.max_value().saturating_mul(4)))
         .take(db.work(), sources.iter().map(|_| len))?;
     db.work().bytes(len * sources.len());
-    let byte = |source: &Option<&stdx::Bytes>, i: usize| {
-        source.and_then(|bytes| bytes.get(i).copied()).unwrap_or(0)
-    };
-    let mut result: Vec<u8> = (0..len).map(|i| byte(&sources[0], i)).collect();
-    if args.is(1, "not") {
-        result.iter_mut().for_each(|one| *one = !*one);
-    }
-    for source in &sources[1..] {
-        result.iter_mut().enumerate().for_each(|(i, one)| *one = fold(*one, byte(source, i)));
-    }
+    let mut result = vec![if args.is(1, "and") || args.is(1, "not") { 0xff } else { 0 }; len];
+    sources.iter().for_each(|source| fold(&mut result, source.map_or(&[], |bytes| bytes)));
     db.remove(args.get(2));
     if len > 0 {
         db.put(args.get(2), &result, None);

@@ -109,20 +109,17 @@ fn set_expiry(db: &mut Writer<'_>, args: &Args, unit: i64, relative: bool) -> Re
         return Ok(Reply::int(0));
     }
     // A time before 1970 is as past as 1970: the key goes at once.
-    let value = entry.value.clone();
-    db.set(key, value, Some(u64::try_from(at).unwrap_or(0)));
+    db.expire(key, Some(u64::try_from(at).unwrap_or(0)));
     Ok(Reply::int(1))
 }
 
 fn persist(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let key = args.get(1);
-    match db.get(key).filter(|entry| entry.expiry.is_some()).map(|entry| entry.value.clone()) {
-        None => Ok(Reply::int(0)),
-        Some(value) => {
-            db.set(key, value, None);
-            Ok(Reply::int(1))
-        }
+    let expires = db.get(key).is_some_and(|entry| entry.expiry.is_some());
+    if expires {
+        db.expire(key, None);
     }
+    Ok(Reply::int(i64::from(expires)))
 }
 
 /// -2 without the key, -1 without an expiry, else what `show` makes of it.

@@ -78,6 +78,8 @@ pub(super) mod server {
             "O(1)", "Wait until earlier writes of this connection are replicated.", Run::Gateway;
         "monitor", 1, "admin noscript loading stale dangerous", &[], "1.0.0",
             "O(1)", "Listen for all commands that come through this node.", Run::Gateway;
+        "role", 1, "noscript loading stale fast admin dangerous", &[], "2.8.12",
+            "O(1)", "Return the role of the instance in the context of replication.", Run::Gateway;
         "lastsave", 1, "admin loading stale fast dangerous", &[], "1.0.0",
             "O(1)", "Return the UNIX time of the last save to disk.", Run::Gateway;
     }

@@ -4,7 +4,6 @@ use super::answer::fits;
 use super::{integer, key, rows, syntax};
 use crate::entry::Entry;
 use crate::spec::{Group, Run};
-use crate::value::Value;
 use crate::view::{View, Writer};
 use wire::resp::{Args, Reply};
 
@@ -187,7 +186,7 @@ fn getex(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     // Without a change the key was only read, and no WATCH of it breaks.
     if expiry != was {
         fits(&db.view(), bytes.len())?;
-        db.set(key, Value::String(bytes.clone()), expiry);
+        db.expire(key, expiry);
     }
     Ok(Reply::Bulk(bytes))
 }

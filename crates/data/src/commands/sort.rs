@@ -139,26 +139,52 @@ impl<'a> Sorter<'a> {
         }))
     }
 
-    /// The sorted key's elements, as they come.
-    fn elements(&self) -> Result<(Vec<&'a [u8]>, Option<&'a Collection>), Reply> {
+    /// What is sorted, if it is there.
+    fn collection(&self) -> Result<Option<&'a Collection>, Reply> {
         /// Each takes some hundred bytes meanwhile, however short it is.
         const MOST: usize = 1 << 23;
-        let collection = match (self.get)(self.args.get(1)).map(|entry| &entry.value) {
-            None => return Ok((Vec::new(), None)),
-            Some(Value::String(_)) => return Err(wrong_type()),
-            Some(value) if value.len() > MOST && self.edition >= Edition::Seventh => {
-                self.work.withhold();
-                return Err(Reply::err(format!("ERR SORT takes no more than {MOST} elements")));
+        let Some(Entry { value, .. }) = (self.get)(self.args.get(1)) else { return Ok(None) };
+        let Value::Collection(collection) = value else { return Err(wrong_type()) };
+        if value.len() > MOST && self.edition >= Edition::Seventh {
+            self.work.withhold();
+            return Err(Reply::err(format!("ERR SORT takes no more than {MOST} elements")));
+        }
+        let (Collection::List(_) | Collection::Set(_) | Collection::SortedSet(_)) = **collection
+        else {
+            return Err(wrong_type());
+        };
+        self.work.passed(value.len(), b"");
+        Ok(Some(collection))
+    }
+
+    /// Its elements in their order, up to the last that is asked for.
+    fn elements(&self, order: &mut Order<'_>, until: usize) -> Result<Vec<&'a [u8]>, Reply> {
+        let as_they_come = order.by.is_some_and(|by| !by.contains(&b'*'));
+        let most = if as_they_come { until } else { usize::MAX };
+        let backwards = as_they_come && order.descending;
+        let member = |(member, _)| member;
+        let mut elements = match self.collection()? {
+            Some(Collection::List(list)) if backwards && self.edition >= Edition::Twelfth => {
+                list.iter_back(list.len()).take(most).collect()
             }
-            Some(Value::Collection(collection)) => &**collection,
+            Some(Collection::List(list)) => list.iter(0).take(most).collect(),
+            Some(Collection::SortedSet(set)) if backwards => {
+                set.iter_back(set.len()).take(most).map(member).collect()
+            }
+            Some(Collection::SortedSet(set)) => set.iter(0).take(most).map(member).collect(),
+            Some(Collection::Set(set)) => {
+                if as_they_come {
+                    // As Redis does where it is stored or a script asks: a set has no order of its own.
+                    (order.alpha, order.by) = (true, None);
+                }
+                set.iter().collect()
+            }
+            _ => Vec::new(),
         };
-        let elements = match collection {
-            Collection::List(list) => list.iter(0).collect(),
-            Collection::Set(set) => set.iter().collect(),
-            Collection::SortedSet(set) => set.iter(0).map(|(member, _)| member).collect(),
-            _ => return Err(wrong_type()),
-        };
-        Ok((elements, Some(collection)))
+        if !as_they_come || order.by.is_none() {
+            self.sort(order, &mut elements)?;
+        }
+        Ok(elements)
     }
 
     /// Puts the elements in order.
@@ -188,21 +214,10 @@ impl<'a> Sorter<'a> {
 
     /// All that is answered or stored.
     fn run(&self, mut order: Order<'_>) -> Result<Vec<Reply>, Reply> {
-        let (mut elements, collection) = self.elements()?;
-        self.work.passed(elements.len(), b"");
-        let mut as_they_come = order.by.is_some_and(|by| !by.contains(&b'*'));
-        if as_they_come && matches!(collection, Some(Collection::Set(_))) {
-            // As Redis does where it is stored or a script asks: a set has no order of its own.
-            (as_they_come, order.alpha, order.by) = (false, true, None);
-        }
-        if !as_they_come {
-            self.sort(&order, &mut elements)?;
-        } else if order.descending && matches!(collection, Some(Collection::SortedSet(_))) {
-            elements.reverse();
-        }
         let (skipped, most) = order.limit.unwrap_or((0, -1));
         let skipped = usize::try_from(skipped).unwrap_or(0);
         let most = usize::try_from(most).unwrap_or(usize::MAX);
+        let elements = self.elements(&mut order, skipped.saturating_add(most))?;
         let (mut all, mut room) = (Vec::new(), Room::for_copies(self.max_value));
         for element in elements.into_iter().skip(skipped).take(most) {
             if order.gets.is_empty() {

@@ -47,9 +47,7 @@ impl Db {
             Some(before)
         });
         let Some(before) = written.flatten() else { return false };
-        if before != expiry {
-            self.index(key, before, expiry);
-        }
+        self.index(key, before, expiry);
         self.note(key, Change::Written { new: false, expires: expiry.is_some() });
         true
     }

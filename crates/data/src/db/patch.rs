@@ -1,5 +1,5 @@
-//! Changing a few bytes of a long string, such as a bitmap, at the cost of those bytes. The string is not copied or
-//! digested: its part of the sum stays what it was until somebody needs it.
+//! Changing a few bytes of a long string, such as a bitmap, at the cost of those bytes; or its expiry. The string is
+//! not copied or digested: its part of the sum stays what it was until somebody needs it.
 //!
 //! Invariant: the sum is that of the weights that are kept, and each is its entry's unless the key is [`Unweighed`].
 
@@ -13,11 +13,13 @@ use crate::value::Value;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use core::ops::Range;
-use stdx::Bytes;
+use stdx::{Bytes, Edition};
 use storage::Weigh;
 
 /// A shorter string is as quickly written anew.
 const LONG: usize = 256;
+/// The same where only its expiry changes, as that of every session does.
+const LONG_TO_EXPIRE: usize = 16 << 10;
 /// No entry begins while more bytes are to be digested. Each key counts as [`EACH`] more.
 const MOST: usize = 64 << 20;
 const EACH: usize = 4 << 10;
@@ -46,6 +48,7 @@ fn string(entry: &mut Entry) -> &mut [u8] {
 pub(super) struct Overwritten {
     modified: u64,
     version: u64,
+    expiry: Option<u64>,
     places: Vec<Range<usize>>,
     /// Those of all places, one after the other.
     bytes: Vec<u8>,
@@ -53,8 +56,8 @@ pub(super) struct Overwritten {
 
 impl Overwritten {
     pub(super) fn of(entry: &Entry) -> Overwritten {
-        let Entry { modified, version, .. } = *entry;
-        Overwritten { modified, version, places: Vec::new(), bytes: Vec::new() }
+        let Entry { modified, version, expiry, .. } = *entry;
+        Overwritten { modified, version, expiry, places: Vec::new(), bytes: Vec::new() }
     }
 
     /// Notes what stands in these places; false if that is too much.
@@ -78,11 +81,14 @@ impl Overwritten {
     /// Makes the entry what it was.
     pub(super) fn put_back(&self, entry: &mut Entry) {
         (entry.modified, entry.version) = (self.modified, self.version);
+        entry.expiry = self.expiry;
         let mut rest = &self.bytes[..];
         let pieces = self.places.iter().rev().map(|place| {
             (place.start, rest.split_off(rest.len() - place.len()..).expect("noted together"))
         });
-        lay(string(entry), pieces);
+        if !self.places.is_empty() {
+            lay(string(entry), pieces); // Copies one that is shared.
+        }
     }
 }
 
@@ -126,26 +132,50 @@ impl Db {
         pieces: impl Iterator<Item = Piece<'a>> + Clone,
     ) {
         self.keep_places(key, pieces.clone().map(place));
-        let patched = self.table.change(key, |Kept { entry, .. }| {
+        self.amend(key, cx, |entry| lay(string(entry), pieces));
+    }
+
+    /// Changes the expiry of the living string under `key`. False if that is better written anew: nothing was done.
+    pub(crate) fn patch_expiry(&mut self, key: &[u8], cx: Context, expiry: Option<u64>) -> bool {
+        let len = self.get(key).and_then(|entry| entry.string().ok()).map_or(0, |it| it.len());
+        let is_patched =
+            len >= LONG_TO_EXPIRE && self.patches(len) && self.edition() >= Edition::Twelfth;
+        if is_patched {
+            self.keep_places(key, core::iter::empty());
+            self.amend(key, cx, |entry| entry.expiry = expiry);
+        }
+        is_patched
+    }
+
+    fn amend(&mut self, key: &[u8], cx: Context, change: impl FnOnce(&mut Entry)) {
+        let amended = self.table.change(key, |Kept { entry, .. }| {
             if entry.modified < cx.index {
-                self.work.copy(string(entry)); // It may be shared, and may be digested after this entry.
+                // It may be shared, and may be digested after this entry.
+                self.work.copy(entry.string().expect("only strings are patched"));
             }
-            lay(string(entry), pieces);
+            let before = entry.expiry;
+            change(entry);
             entry.modified = cx.index.max(entry.created);
             entry.version += 1;
-            (entry.weight(), entry.expiry.is_some())
+            (entry.weight(), before, entry.expiry)
         });
-        let (size, expires) = patched.expect("a string in memory");
+        let (size, before, after) = amended.expect("a string in memory");
+        self.index(key, before, after);
         self.sum.changes.iter_mut().for_each(|changes| changes.note(key, size));
         self.unweighed.add(key, size);
-        self.note(key, Change::Written { new: false, expires });
+        self.note(key, Change::Written { new: false, expires: after.is_some() });
     }
 
     /// Takes patches back. Who follows changes has heard of the key by them.
     pub(super) fn unpatch(&mut self, key: &[u8], overwritten: &Overwritten) {
         assert!(self.unweighed.keys.contains(key), "weighed with a patch that is taken back");
-        let found = self.table.change(key, |kept| overwritten.put_back(&mut kept.entry));
-        found.expect("it is kept whole before anything else is done to it");
+        let expiry = self.table.change(key, |Kept { entry, .. }| {
+            let expiry = entry.expiry;
+            overwritten.put_back(entry);
+            expiry
+        });
+        let expiry = expiry.expect("it is kept whole before anything else is done to it");
+        self.index(key, expiry, overwritten.expiry);
     }
 
     /// The sum of the entries as they are.

@@ -426,7 +426,7 @@ impl Host for Redis<'_, '_, '_> {
     }
 }
 
-/// Scripts in the log must hear the same on nodes of every level, also on those that know no commands of etcd.
+/// Scripts in the log must hear the same on nodes of every level, also on those that know neither ROLE nor etcd.
 fn known(args: &Args) -> Option<&'static Spec> {
-    lookup(args.name()).filter(|spec| !spec.is_etcd())
+    lookup(args.name()).filter(|spec| !spec.is_etcd() && spec.name != "role")
 }

@@ -218,3 +218,14 @@ fn a_rank_comes_with_its_score_from_the_eleventh_edition_on() {
         assert_eq!(error(ask(Edition::Eleventh, line)), "");
     }
 }
+
+#[test]
+fn a_list_that_is_not_sorted_is_turned_around_from_the_twelfth_edition_on() {
+    let mut db = Db::default();
+    run(&mut db, at(1, 1), "RPUSH l c a b d");
+    for (edition, expected) in [(Edition::Eleventh, ["a", "b"]), (Edition::Twelfth, ["b", "a"])] {
+        db.begin(edition);
+        let reply = execute(&mut db, at(2, 2), &args("SORT l BY nosort DESC LIMIT 1 2"));
+        assert_eq!(reply, Reply::Array(expected.map(Reply::bulk).into()));
+    }
+}

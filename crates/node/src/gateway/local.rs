@@ -115,6 +115,10 @@ impl Node {
                 "ERR MIGRATE is not offered: no node may send what the cluster holds to another server and delete \
                  it; DUMP here and RESTORE there",
             ),
+            // Any node takes writes, and none is known to clients as another's replica.
+            "role" => {
+                Reply::Array(vec![Reply::bulk("master"), Reply::Int(0), Reply::Array(Vec::new())])
+            }
             "lastsave" => Reply::int((now.wall.0 / 1_000_000).cast_signed()),
             _ => data::unknown(args),
         }

@@ -49,7 +49,7 @@ impl Conn {
     pub(crate) fn enqueue(&mut self, (spec, args): Known, changes: bool) -> Result<(), Reply> {
         let free = [
             "ping", "echo", "time", "command", "info", "unwatch", "publish", "spublish", "config",
-            "auth",
+            "auth", "role",
         ];
         let pauses = spec.name == "client" && args.is(1, "pause") && args.len() <= 4;
         let free = pauses || free.contains(&spec.name);

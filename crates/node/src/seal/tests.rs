@@ -136,6 +136,7 @@ fn each_level_writes_the_edition_that_its_nodes_read() {
         (28, 0x47),
         (29, 0x48),
         (30, 0x49),
+        (31, 0x4a),
     ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };

@@ -7,7 +7,7 @@ const HASH: &str = "The password hash must be exactly 64 characters and contain 
 const UNKNOWN: &str = "Unknown command or category name in ACL";
 /// Commands of Redis that rules written for it may name.
 const NOT_SERVED: &str = "bgrewriteaof bgsave debug failover lolwut module move pfdebug pfselftest psync replconf \
-                          replicaof restore-asking role save shutdown slaveof swapdb sync waitaof";
+                          replicaof restore-asking save shutdown slaveof swapdb sync waitaof";
 const ALL_KEYS: &str = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have \
                         any effect. Try 'resetkeys' to start with an empty list of patterns";
 const ALL_CHANNELS: &str = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not \

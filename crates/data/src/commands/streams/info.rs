@@ -50,7 +50,7 @@ pub(super) fn xinfo(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 fn brief(stream: &Stream, name: &[u8], group: &Progress) -> Reply {
     map([
         ("name", Reply::bulk(name)),
-        ("consumers", Reply::int(stream.consumers(name).len())),
+        ("consumers", Reply::int(stream.consumers_len(name))),
         ("pending", Reply::int(stream.pending_len(name))),
         ("last-delivered-id", bulk(group.last)),
         ("entries-read", number(group.read.map(u64::cast_signed))),

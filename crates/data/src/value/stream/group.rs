@@ -54,6 +54,12 @@ impl Stream {
         all.into_iter().map(|(name, value)| (name, seen(value))).collect()
     }
 
+    /// How many those are. Between them stands each pending entry, once.
+    pub fn consumers_len(&self, group: &[u8]) -> usize {
+        let to = self.search(&record::pending(group, Id::default())).0;
+        to - self.search(&record::consumers(group)).0 - self.pending_len(group)
+    }
+
     /// Whether a group has such a consumer.
     pub fn has_consumer(&self, group: &[u8], name: &[u8]) -> bool {
         self.search(&record::consumer(group, name)).1.is_some()
