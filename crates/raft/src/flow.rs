@@ -15,7 +15,8 @@ use crate::step::Handled;
 use crate::{Entry, Ignored, LogId, Output, Raft};
 use protocol::{Effects, Instant, NodeId};
 
-/// A follower that passes over so many probes is taken to have no room: later ones have one entry.
+/// A follower that passes over so many probes is taken to have no room: later ones have one entry, and are as rare
+/// as elections.
 pub(crate) const FULL_PROBES: u8 = 2;
 /// The rest of a log is short if it is this part of a full message.
 const SHORT_PART: usize = 64;
@@ -128,7 +129,10 @@ impl Raft {
         }
         progress.has_gap &= !progress.awaits_answer();
         match &mut progress.flow {
-            Flow::Probe { asked, .. } => *asked = asked.filter(|at| now.since(*at) < heartbeat),
+            Flow::Probe { asked, .. } => {
+                let rest = if progress.probes == FULL_PROBES { patience } else { heartbeat };
+                *asked = asked.filter(|at| now.since(*at) < rest);
+            }
             Flow::Replicate { inflight, moved, .. } => {
                 if !inflight.is_empty() && now.since(*moved) >= patience {
                     progress.flow = Flow::Probe { next: progress.matched + 1, asked: None };
