@@ -152,17 +152,12 @@ fn view_row(node: NodeId, view: &View) -> (&'static str, Reply) {
 
 impl Node {
     /// Answers a step, once the read that carries it is confirmed and the state has reached it.
-    pub(crate) fn export(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        (by, export): (NodeId, &Export),
-    ) -> Outcome {
+    pub(crate) fn export(&mut self, now: Now, id: GroupId, export: &Export) -> Outcome {
         if let Some(group) = self.groups.get_mut(&id) {
             group.backed_up = group.backed_up.max(BackedUp::Asked);
         }
         let reply = match export {
-            Export::Begin { backup } => self.export_begin(now, id, (by, *backup)),
+            Export::Begin { backup } => self.export_begin(now, id, *backup),
             Export::Chunk { backup, seq } => self.export_chunk(now, id, (*backup, *seq)),
             Export::End { backup } => {
                 self.drop_view(id, Some(*backup));
@@ -174,12 +169,7 @@ impl Node {
         Outcome::Done(vec![reply.unwrap_or_else(|refusal| refusal)])
     }
 
-    fn export_begin(
-        &mut self,
-        now: Now,
-        id: GroupId,
-        (by, backup): (NodeId, u64),
-    ) -> Result<Reply, Reply> {
+    fn export_begin(&mut self, now: Now, id: GroupId, backup: u64) -> Result<Reply, Reply> {
         let (cluster, planted) = (self.config.cluster.clone(), self.config.planted);
         let group = self.groups.get(&id).ok_or_else(|| refused("no replica here"))?;
         // Of the catalog there is a head only: gateways do not ask for it, a replica that is rebuilt does.
@@ -200,7 +190,7 @@ impl Node {
             ));
         }
         if !again {
-            self.freeze_for(now, id, (by, backup));
+            self.freeze_for(now, id, backup);
         }
         self.timers.set(Timer::Backup(id), Some(now.mono + BACKUP_IDLE));
         let group = &self.groups[&id];

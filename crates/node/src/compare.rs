@@ -283,6 +283,7 @@ impl Node {
         if !core::mem::replace(&mut group.compared.quarantined, true) {
             Node::event(out, why(group.info.keyspace.name.clone()));
             self.lose_track(Some(id));
+            self.tell_fitness(id, out);
         }
         self.rebuild(now, id, out);
     }
@@ -318,12 +319,6 @@ impl Group {
         let equal = sums.values().all(|sum| Some(sum) == sums.values().next());
         let serves = self.raft.is_leading() && !self.info.is_witness();
         serves && !(*index == self.machine.applied() && all && equal)
-    }
-
-    /// As the leader: whether the replica on `node` seems to be in quarantine.
-    pub(crate) fn suspects(&self, node: NodeId) -> bool {
-        self.compared.wrong.contains(&node)
-            || self.view.as_ref().is_some_and(|view| view.is_fetched_by(node))
     }
 
     /// Whether this replica must not be read from.

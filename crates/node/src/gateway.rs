@@ -333,6 +333,10 @@ pub(crate) struct Op {
     pub(crate) tried: Option<Instant>,
     /// The other node that it was last meant for.
     pub(crate) asked: Option<NodeId>,
+    /// How often it has been turned away since it last had to wait for a retry.
+    pub(crate) detours: u8,
+    /// When it is sent again before that.
+    pub(crate) again: Option<Instant>,
     /// Its group has it among those who wait for an element.
     pub(crate) waits: bool,
     /// When its group said first that it does not remember the answer.

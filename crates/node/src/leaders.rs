@@ -8,11 +8,11 @@
 //!    less. The catalog, which everybody has, does not count: the leader of an only keyspace never moves for that.
 //!
 //! Among several the one that leads the fewest is taken. Leadership is handed over by `raft::handover`, to a replica
-//! that has caught up, never while members change; [`MOST`] groups at most in an interval. One that would not go is
-//! left alone for a while, since a group takes no writes while it is handed over; and a node that won nothing of what
-//! it was given is passed over, twice as long each time: it may reach nobody but this one. An operator's word
-//! (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys (`reshard`), for a
-//! follower or for a backup.
+//! that has caught up and is not in quarantine (`unfit`), never while members change; [`MOST`] groups at most in an
+//! interval. One that would not go is left alone for a while, since a group takes no writes while it is handed over;
+//! and a node that won nothing of what it was given is passed over, twice as long each time: it may reach nobody but
+//! this one. An operator's word (`chosen`) goes before zone and evenness, and so does a copy that is made of its keys
+//! (`reshard`), for a follower or for a backup.
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
@@ -27,8 +27,8 @@
 //! One behind full links sees that the words of all its peers take longer than they did. To be far is not to be slow.
 
 mod chosen;
-
 mod pulse;
+mod unfit;
 
 use crate::catalog::CATALOG_GROUP;
 use crate::clocks::Reading;
@@ -36,6 +36,7 @@ use crate::contract::TableKind;
 use crate::group::Group;
 use crate::message::{Content, GroupId};
 use crate::progress::{Held, ITSELF, Sending};
+use crate::snapshot::Purpose;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
@@ -105,6 +106,8 @@ pub(crate) struct Leaders {
     given: Vec<(GroupId, NodeId)>,
     /// How often in a row a node has won nothing of that, and until when it is given no more.
     missed: BTreeMap<NodeId, (u32, Instant)>,
+    /// Replicas that have said that they are in quarantine, and until when that holds.
+    unfit: BTreeMap<(GroupId, NodeId), Instant>,
     /// This node is about to be stopped.
     resigned: bool,
     /// What the operator has last heard of its log.
@@ -164,6 +167,12 @@ impl Leaders {
 type Fitness = (bool, bool);
 
 impl Group {
+    /// Since when a backup or a rebuild reads its state, which would begin anew under another leader.
+    pub(crate) fn fetched_since(&self) -> Option<Instant> {
+        let Purpose::Backup { since, .. } = self.view.as_ref()?.purpose else { return None };
+        Some(since)
+    }
+
     fn is_between_leaders(&self) -> bool {
         self.raft.is_handing_over() || self.raft.leader().is_none()
     }
@@ -250,6 +259,7 @@ impl Node {
         self.leaders.tried.retain(|_, until| *until > now.mono);
         let delay = self.measure(now, out);
         self.see_who_won(now);
+        self.renew_fitness(now, out);
         let (me, planted) = (self.identity.node, self.config.planted);
         let leads = self.census.led_by(me).filter(|id| *id != CATALOG_GROUP).count() as u64;
         self.look_at_clocks(now, holds, out);
@@ -437,12 +447,11 @@ impl Node {
             (listens && group.raft.could_lead(now.mono, *replica)).then_some((*node, standing))
         });
         let mine = &all[&me];
-        // Who has to go cannot wait for one that has missed; and one in quarantine would decline. Of equals the first.
+        // Who has to go cannot wait for one that has missed. Of equals the first.
         let (to, best) = able.min_by_key(|(node, standing)| {
-            let misses = if mine.slow { self.misses_of(now, *node) } else { 0 };
-            let doubts = (standing.slow, misses, group.suspects(*node));
-            let doubts = Some(doubts).filter(|_| !planted.is(Mutant::HeirInQuarantine));
-            (doubts, core::cmp::Reverse(fitness(standing)), standing.leads, *node)
+            let is_urgent = mine.slow && !planted.is(Mutant::HeirInQuarantine);
+            let misses = if is_urgent { self.misses_of(now, *node) } else { 0 };
+            (standing.slow, misses, core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         if self.leaders.resigned {
             return Some((to, true)); // Any is better than none; and one may seem slow only by its own last stop.
@@ -451,8 +460,9 @@ impl Node {
             return None;
         }
         // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.
-        let is_fetched = group.view.as_ref().is_some_and(|view| view.is_backup());
-        let is_copied = self.is_copied(id) || group.raft.is_filling(now.mono) || is_fetched;
+        let is_copied = self.is_copied(id)
+            || group.raft.is_filling(now.mono)
+            || group.fetched_since().is_some();
         let is_copied = is_copied && !planted.is(Mutant::UprootCopy);
         let stays = group.chosen || self.is_new_leader(now, group) || is_copied;
         if stays && !mine.slow && !planted.is(Mutant::OverruleOperator) {

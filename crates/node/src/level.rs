@@ -49,7 +49,7 @@
 //! | 29 | entries of the tenth; more replicas than zones are spread evenly over those; |
 //! | | over quorums, deletions ask for outlines |
 //! | 30 | entries of the eleventh edition |
-//! | 31 | entries of the twelfth |
+//! | 31 | entries of the twelfth; a replica says that it is in quarantine |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -228,6 +228,8 @@ pub(crate) const NAMES_DROP: u16 = 24;
 pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
 /// And deletions over quorums that fetch no values.
 pub(crate) const OUTLINES: u16 = 29;
+/// And the word of a replica in quarantine.
+pub(crate) const FITNESS: u16 = 31;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.
@@ -259,7 +261,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
         Content::Published { .. } | Content::Damaged { .. } => true,
-        Content::Shortage(_) | Content::Capacity(_) => true,
+        Content::Shortage(_) | Content::Capacity(_) | Content::Fitness { .. } => true,
         _ => packet.vouched > Position(0),
     }
 }

@@ -219,6 +219,13 @@ pub enum Content {
     Shortage(crate::Shortage),
     /// How many bytes of states, those that it has included, the sender's disk could hold without one.
     Capacity(u64),
+    /// Whether the sender's replica could lead: not in quarantine.
+    Fitness {
+        /// Its group.
+        group: GroupId,
+        /// Whether it could.
+        is_fit: bool,
+    },
     /// From the catalog's leader: keys over quorums change hands.
     Hand {
         /// The epoch that began the stage.
@@ -276,6 +283,7 @@ wire_enum!(Content, version 1 {
     73 => Time(wall),
     74 => Shortage(shortage),
     75 => Capacity(bytes),
+    76 => Fitness { group, is_fit },
 });
 
 /// What a node writes to its log.

@@ -28,9 +28,11 @@ use crate::proposal::{Operation, Outcome};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
-use stdx::{Mutant, NodeId, NodeSet, Now, Numbered, Planted};
+use stdx::{Duration, Instant, Mutant, NodeId, NodeSet, Now, Numbered, Planted};
 use wire::wire_struct;
 
+/// A move that deposes a leader waits so long at most for whoever fetches its state.
+const FOR_A_BACKUP: Duration = Duration::from_secs(10 * 60);
 /// In election timeouts: how long a replica that has declined to lead is not asked again.
 const ASK_AGAIN: u32 = 10;
 
@@ -209,6 +211,11 @@ impl Node {
         if step.is_some() && !self.vet(now, id, it, out) && decides {
             return;
         }
+        let is_patient = |since: Instant| now.mono.since(since) < FOR_A_BACKUP;
+        let hasty = self.config.planted.is(Mutant::LeaveToAnybody);
+        if decides && !hasty && it.held_up(&self.groups[&id]).is_some_and(is_patient) {
+            return;
+        }
         match step {
             None | Some(Step::Report) => {}
             Some(Step::Settle) => {
@@ -296,6 +303,11 @@ impl Move {
         })
     }
 
+    /// Since when a backup or a rebuild reads from this replica, if that is to go: it would have to begin anew.
+    fn held_up(&self, group: &Group) -> Option<Instant> {
+        group.fetched_since().filter(|_| !replicas(&self.to).contains(group.info.replica))
+    }
+
     /// How far it is, in words; as the replica here sees it, if there is one.
     pub(crate) fn progress(&self, group: Option<&Group>) -> &'static str {
         let members = group.map(|group| group.raft.configuration());
@@ -305,6 +317,9 @@ impl Move {
             (_, Some(now)) if now.is_joint() => "both sides must agree",
             (_, Some(now)) if now.voters == replicas(&self.to) => "the old replicas go",
             (Stage::Recalled, _) => "being given up",
+            _ if group.and_then(|it| self.held_up(it)).is_some() => {
+                "waits for a backup or a rebuild"
+            }
             (Stage::Underway, Some(now)) if !now.learners.is_empty() => "new replicas catch up",
             (Stage::Underway, _) => "announced",
         }

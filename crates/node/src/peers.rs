@@ -215,6 +215,7 @@ impl Node {
             (peer.level, peer.said, peer.published) = (0, None, 0);
             peer.probation = crate::identity::probation(now, &self.config);
             self.forget_sums(from);
+            self.forget_fitness(from);
             self.rates.forget(from);
             self.tell(now, (from, from), |peer| Request::PeerDown { peer }, out);
         }

@@ -64,8 +64,7 @@ pub(crate) enum Purpose {
     /// A follower, and raft's name for the transfer.
     Send { to: NodeId, transfer: u64 },
     /// A backup, under its asker's name for it; and since when, for a late retry may freeze another of that name.
-    /// Or a rebuild, by that node.
-    Backup { backup: u64, since: Instant, by: NodeId },
+    Backup { backup: u64, since: Instant },
 }
 
 impl View {
@@ -77,11 +76,6 @@ impl View {
     /// Whether it was frozen for any backup.
     pub(crate) fn is_backup(&self) -> bool {
         matches!(self.purpose, Purpose::Backup { .. })
-    }
-
-    /// Whether `node` fetches it, for a backup or for its own replica.
-    pub(crate) fn is_fetched_by(&self, node: NodeId) -> bool {
-        matches!(self.purpose, Purpose::Backup { by, .. } if by == node)
     }
 
     /// The first chunk and the position, as long as nothing later was asked for.
@@ -232,8 +226,8 @@ impl Node {
     }
 
     /// Freezes a view for a backup.
-    pub(crate) fn freeze_for(&mut self, now: Now, id: GroupId, (by, backup): (NodeId, u64)) {
-        self.freeze(id, Purpose::Backup { backup, since: now.mono, by });
+    pub(crate) fn freeze_for(&mut self, now: Now, id: GroupId, backup: u64) {
+        self.freeze(id, Purpose::Backup { backup, since: now.mono });
         if !self.config.planted.is(Mutant::TrimBehindBackup) {
             self.groups.get_mut(&id).expect("just frozen").backed_up = BackedUp::Copied;
         }

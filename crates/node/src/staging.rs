@@ -170,6 +170,7 @@ impl Node {
         let (index, bytes) = (mark.index, staging.bytes);
         if was_quarantined {
             Node::event(out, Event::Rebuilt { keyspace: keyspace.clone(), index });
+            self.tell_fitness(id, out);
         }
         Node::event(out, Event::Snapshot { keyspace, index, bytes, received: true });
         self.keep_from(id, staging.first, bytes, out);

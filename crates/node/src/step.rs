@@ -230,6 +230,7 @@ impl Node {
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
             Content::Shortage(shortage) => self.disks.hear(now, from, shortage),
             Content::Capacity(bytes) => self.disks.hear_capacity(now, from, bytes),
+            Content::Fitness { group, is_fit } => self.hear_fitness(now, (group, from), is_fit),
             Content::Time(wall) => self.clocks.tell(now, from, wall),
             Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Applying { group } => self.hear_alive(now, (from, group), out),

@@ -62,6 +62,8 @@ pub struct Config {
     /// The host has no state to serve from, for now. Like a witness this replica stands late, and leads only until
     /// another has its log. See [`Raft::set_unfit`].
     pub unfit: bool,
+    /// Others of which that is known. See [`Raft::shun`].
+    pub shunned: NodeSet,
     /// A named bug, for tests.
     pub planted: Planted,
 }
@@ -100,6 +102,7 @@ impl Config {
             first: false,
             witnesses: None,
             unfit: false,
+            shunned: NodeSet::new(),
             planted: Planted::NONE,
         }
     }

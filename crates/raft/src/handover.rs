@@ -38,7 +38,19 @@ impl Raft {
 
     /// Whether leadership may go to `id` at all.
     pub(crate) fn is_heir(&self, id: NodeId) -> bool {
-        id != self.config.id && self.voters().contains(id) && !self.is_witness(id)
+        let would = !self.is_witness(id) && !self.shuns(id);
+        id != self.config.id && self.voters().contains(id) && would
+    }
+
+    /// Whether the host has heard that `id` is [unfit](crate::Config::unfit), from now on. Leadership is not handed to
+    /// such a one: it would decline, and the group take no writes meanwhile.
+    pub fn shun(&mut self, id: NodeId, does: bool) {
+        _ = if does { self.config.shunned.insert(id) } else { self.config.shunned.remove(id) };
+    }
+
+    /// See [`Raft::shun`].
+    pub fn shuns(&self, id: NodeId) -> bool {
+        self.config.shunned.contains(id)
     }
 
     /// Whether this leader is about to let another lead.

@@ -18,6 +18,8 @@ use wire::resp::Reply;
 #[derive(Clone, Debug)]
 pub(super) struct Rebuild {
     backup: u64,
+    /// In which it began.
+    term: u64,
     /// The chunk that was asked for last; 0 is the head.
     seq: u64,
     machine: Option<Machine>,
@@ -45,7 +47,9 @@ impl Node {
         if !idle || group.raft.is_leading() || group.leader_node().is_none() {
             return;
         }
-        let rebuild = Rebuild { backup, seq: 0, machine: None, view: None, stage: Stage::Asked };
+        let term = group.raft.term();
+        let rebuild =
+            Rebuild { backup, term, seq: 0, machine: None, view: None, stage: Stage::Asked };
         group.compared.rebuild = Some(Box::new(rebuild));
         self.hold_log(id);
         self.rebuild_request(now, id, Export::Begin { backup }, out);
@@ -85,12 +89,14 @@ impl Node {
             rebuild.view = view.cloned();
             Some(last)
         });
+        let is_of_another =
+            rebuild.term != group.raft.term() || matches!(outcome, Outcome::Stale(_));
         match taken {
             None if rebuild.machine.is_some() && is_put_off(outcome) => {
                 let export = Export::Chunk { backup, seq: rebuild.seq };
                 self.rebuild_request(now, id, export, out);
             }
-            None if is_put_off(outcome) || matches!(outcome, Outcome::Stale(_)) => {
+            None if is_put_off(outcome) || is_of_another => {
                 self.give_up_rebuild(id, out);
                 self.timers.set(Timer::Rebuild(id), Some(now.mono + self.config.election.0));
             }
@@ -170,6 +176,7 @@ impl Node {
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
         self.lose_track(Some(id));
+        self.tell_fitness(id, out);
         self.weigh(id);
         self.apply(now, id, out);
         if id == CATALOG_GROUP {

@@ -11,6 +11,10 @@ use stdx::{Duration, Instant, Mutant, NodeId, Now};
 const RETRY: Duration = Duration::from_millis(300);
 /// What lets others go first waits so long.
 const SOON: Duration = Duration::from_micros(100);
+/// Nodes that know no better pass a request around in a circle. One that was turned away so often rests for a
+/// heartbeat; and after so often it waits for its retry.
+const AT_ONCE: u8 = 3;
+const DETOURS: u8 = 6;
 /// One that waits for an element is asked about after this long, in case the answer was lost.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
@@ -83,6 +87,8 @@ impl Node {
             tried,
             asked,
             waits,
+            detours: 0,
+            again: None,
             forgotten: None,
         };
         self.gateway.ops.insert(number, op);
@@ -296,6 +302,7 @@ impl Node {
             .iter()
             .filter(|(_, op)| {
                 op.tried.is_none_or(|at| at + self.patience_with(now, op) <= now.mono)
+                    || op.again.is_some_and(|at| at <= now.mono)
             })
             .filter(|(number, op)| {
                 let lives = |node| self.alive.is_heard(now, node, self.told_within() * 2);
@@ -307,11 +314,15 @@ impl Node {
             if self.config.planted.is(Mutant::RetryAstray) {
                 self.go_astray(number);
             }
-            if let Some(op) = self.gateway.ops.get(&number).filter(|op| op.tried.is_some()) {
+            if let Some(op) = self.gateway.ops.get_mut(&number).filter(|op| op.tried.is_some())
+                && op.again.take().is_none()
+            {
+                op.detours = 0;
                 // One that may wait is answered from the state, by a leader that sleeps on.
                 let (id, wakes) = (op.group, !matches!(op.operation, Operation::Wait { .. }));
+                let asked = op.asked;
                 if !self.follows(id) {
-                    self.hints.remove(&id); // Silence: try another member.
+                    self.unhint(id, asked); // Silence: try another member.
                 } else if wakes {
                     self.doubt_leader(now, id, out);
                 }
@@ -321,7 +332,8 @@ impl Node {
         let next = self.gateway.ops.values().map(Op::patience).min();
         let next = next.map(|patience| now.mono + patience / 2);
         let soon = self.timers.get(Timer::Retry).filter(|at| *at == now.mono + SOON);
-        self.timers.set(Timer::Retry, soon.or(next));
+        let again = self.gateway.ops.values().filter_map(|op| op.again).filter(|at| *at > now.mono);
+        self.timers.set(Timer::Retry, soon.or(again.chain(next).min()));
     }
 
     /// The planted bug: what was sent once goes to the keyspace's next partition now.
@@ -413,8 +425,8 @@ impl Node {
         }
     }
 
-    /// It was not executed there. It is sent on at once if another node is named; else it waits for the retry
-    /// or for a leader, so that nodes that know no better do not pass it around in a circle.
+    /// It was not executed there. It is sent on at once if another node is named, and within a heartbeat if none is: most
+    /// handovers are over by then.
     fn redirect(&mut self, now: Now, number: u64, leader: Option<NodeId>, out: &mut Effects<Node>) {
         let me = self.identity.node;
         let Some(group) = self.gateway.ops.get(&number).map(|op| op.group) else { return };
@@ -427,14 +439,33 @@ impl Node {
             }
             return; // Our own replica will know.
         }
-        match leader.filter(|node| *node != me) {
-            Some(node) if self.hints.get(&group) != Some(&node) => {
-                self.hints.insert(group, node);
-                self.send_to(now, number, node, out);
-            }
-            _ => {
-                self.hints.remove(&group);
-            }
+        let (asked, leader) = (op.asked, leader.filter(|node| *node != me));
+        if leader == asked {
+            return; // The answer to an earlier try.
+        }
+        // Who names nobody may have too much to do: that costs all the tries up to the next rest.
+        let tries = if leader.is_some() { 1 } else { AT_ONCE - op.detours % AT_ONCE };
+        (op.detours, op.again) = (op.detours.saturating_add(tries), None);
+        if op.detours > DETOURS {
+            return self.unhint(group, asked);
+        }
+        if op.detours % AT_ONCE == 0 {
+            // At one moment for many: each retry looks at all requests.
+            let grain = u64::try_from(self.config.heartbeat.as_nanos() / 2).unwrap_or(0).max(1);
+            let again = *op.again.insert(Instant((now.mono.0 + grain).next_multiple_of(grain)));
+            self.timers.no_later(Timer::Retry, again);
+        }
+        let Some(node) = leader else { return self.unhint(group, asked) };
+        self.hints.insert(group, node);
+        if self.gateway.ops[&number].again.is_none() {
+            self.send_to(now, number, node, out);
+        }
+    }
+
+    /// `node` does not lead the group. Another request may have found out who does.
+    fn unhint(&mut self, group: GroupId, node: Option<NodeId>) {
+        if self.hints.get(&group).copied() == node {
+            self.hints.remove(&group);
         }
     }
 }

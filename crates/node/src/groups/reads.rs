@@ -201,7 +201,7 @@ impl Node {
         {
             let (asker, export) = (read.asker, export.clone());
             group.reads.remove(&context);
-            let outcome = self.export(now, id, (asker.node, &export));
+            let outcome = self.export(now, id, &export);
             self.answer_read(now, id, asker, outcome, out);
             return;
         }

@@ -68,6 +68,9 @@ impl Node {
         if self.leaders.peers.get(&node).is_some_and(|(_, standing)| standing.slow) {
             return Err("it is slow, its clock is wrong or it is being stopped");
         }
+        if group.raft.shuns(replica) {
+            return Err("its replica is being rebuilt");
+        }
         if !group.raft.is_settled() {
             return Err("members are changing");
         }

@@ -390,6 +390,13 @@ fn a_replica_in_quarantine_does_not_take_over() {
     let mut trio = in_quarantine();
     let term = |trio: &Trio| trio.nodes[0].0.core().group(DEFAULT_GROUP).unwrap().raft.term();
     let before = term(&trio);
+    assert!(trio.run(2, 1, &["KEYSPACE LEADER default TO 2"]).contains("is being rebuilt"));
+    // Nor if its word is lost.
+    trio.loses = |it| match it {
+        Content::Read { body, .. } => matches!(body.operation, Operation::Export(_)),
+        other => matches!(other, Content::Fitness { .. }),
+    };
+    trio.turns(7_000);
     trio.commands(2, 1, &["KEYSPACE LEADER default TO 2"]);
     trio.turns(1_500);
     let (_, _, said) = trio.replies.last().unwrap();

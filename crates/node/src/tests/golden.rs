@@ -359,6 +359,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("time", Content::Time(WallClock(300))),
         ("shortage", Content::Shortage(crate::Shortage::Growth)),
         ("capacity", Content::Capacity(300)),
+        ("fitness", Content::Fitness { group: 3, is_fit: false }),
     ]
 }
 

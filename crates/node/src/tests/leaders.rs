@@ -434,21 +434,24 @@ fn who_resigns_hands_over_all_at_once_and_is_missed_by_nobody() {
     }
 }
 
-/// The first node leads `k0`, and the second, which would be its heir, is being rebuilt for long. If the leader's view
-/// is `taken` by a backup, it does not know that.
-fn beside_a_rebuild(bug: Planted, is_taken: bool) -> (Cluster, GroupId) {
-    let slowly = move |n| Config { transfer_rate: 100, chunk_bytes: 100, ..planted(bug)(n) };
-    let mut cluster = Cluster::new(3, slowly);
+/// Of four nodes the first leads `k0`, which takes two minutes to be copied; the last has no replica of it.
+fn slowly_copied(bug: Planted, level: u16) -> (Cluster, GroupId) {
+    let slowly = move |it| Config {
+        level,
+        transfer_rate: 100,
+        chunk_bytes: 100,
+        rebalance: false,
+        planted: bug,
+        ..it
+    };
+    let mut cluster = placement::cluster(&[""; 4], slowly);
     cluster.does("KEYSPACE CREATE k0");
+    cluster.run(0, "KEYSPACE MOVE k0 TO 1 2 3");
+    cluster.comes_to_rest();
     (0..100).for_each(|key| cluster.does(&format!("SET k0:{key} {}", "v".repeat(100))));
     cluster.does("KEYSPACE LEADER k0 TO 1");
     cluster.does("KEYSPACE LEADER default TO 3");
     cluster.pass(3 * SECOND);
-    if is_taken {
-        cluster.run(2, "ATOLL BACKUP BEGIN k0");
-    }
-    cluster.run(1, "ATOLL REBUILD k0");
-    cluster.pass(100);
     let (group, _) = cluster.leaders().pop_last().expect("groups are led");
     (cluster, group)
 }
@@ -456,15 +459,62 @@ fn beside_a_rebuild(bug: Planted, is_taken: bool) -> (Cluster, GroupId) {
 #[test]
 fn who_has_to_go_passes_over_a_replica_that_is_being_rebuilt() {
     for (bug, goes) in [(Planted::NONE, true), (Planted::one(Mutant::HeirInQuarantine), false)] {
-        let (mut cluster, group) = beside_a_rebuild(bug, false);
+        let (mut cluster, group) = slowly_copied(bug, crate::LEVEL);
+        cluster.run(1, "ATOLL REBUILD k0");
+        cluster.pass(20 * SECOND);
         cluster.nodes[0].as_mut().unwrap().0.request(Request::Resign).unwrap();
         cluster.pass(20);
         assert_eq!(cluster.leaders()[&group] == 2, goes);
+        cluster.pass(SECOND);
+        let fetches = cluster.core(2).groups[&group].fetched_since().is_some();
+        assert!(fetches || !goes, "the rebuild does not go on under the next leader");
 
-        let (mut cluster, group) = beside_a_rebuild(bug, true);
+        // Where it cannot say so, that is found out by trying.
+        let (mut cluster, group) = slowly_copied(bug, crate::level::FITNESS - 1);
+        cluster.run(1, "ATOLL REBUILD k0");
         cluster.delays[0] = 200;
         cluster.write_for(25 * SECOND, 1);
         assert_eq!(cluster.leaders()[&group] == 2, goes);
+    }
+}
+
+#[test]
+fn the_word_of_a_replica_in_quarantine_ends_with_its_life() {
+    let (mut cluster, _) = slowly_copied(Planted::NONE, crate::LEVEL);
+    cluster.run(1, "ATOLL REBUILD k0");
+    cluster.pass(10);
+    assert!(cluster.says("KEYSPACE LEADER k0 TO 2").contains("is being rebuilt"));
+    cluster.crash(1);
+    cluster.start(1);
+    cluster.pass(2 * SECOND);
+    cluster.does("KEYSPACE LEADER k0 TO 2");
+}
+
+#[test]
+fn a_move_that_leaves_the_leader_out_waits_for_a_backup() {
+    let (mut cluster, group) = slowly_copied(Planted::NONE, crate::LEVEL);
+    cluster.run(3, "ATOLL BACKUP BEGIN k0");
+    cluster.does("KEYSPACE MOVE k0 TO 2 3");
+    cluster.pass(20 * SECOND);
+    assert_eq!(cluster.leaders()[&group], 0);
+    assert!(cluster.says("KEYSPACE SHOW k0").contains("waits for a backup"));
+    cluster.run(3, "ATOLL BACKUP END");
+    cluster.comes_to_rest();
+    assert_ne!(cluster.leaders()[&group], 0);
+}
+
+#[test]
+fn a_node_without_a_replica_finds_a_new_leader_for_all_its_requests_at_once() {
+    let (mut cluster, _) = slowly_copied(Planted::NONE, crate::LEVEL);
+    for (round, to) in (1..).zip([2, 3, 1, 2]) {
+        cluster.run(3, "GET k0:a");
+        cluster.ask(0, &format!("KEYSPACE LEADER k0 TO {to}"));
+        cluster.pass(if round < 3 { SECOND } else { round }); // After the handover, or amid it.
+        cluster.heard[3].clear();
+        cluster.join_crowd(3, 100 * round..100 * round + 16, "SET k0:a 1");
+        cluster.pass(if round < 3 { 20 } else { 150 });
+        assert_eq!(cluster.heard[3], "+OK\r\n".repeat(16), "round {round}");
+        cluster.pass(SECOND);
     }
 }
 

@@ -97,6 +97,10 @@ fn what_has_come_of_a_rebuild_that_is_given_up() {
         trio.turn();
     }
     trio.cut = Some(NodeId(leader as u64 + 1));
+    trio.loses = |it| {
+        let crate::Content::Read { body, .. } = it else { return false };
+        matches!(body.operation, crate::Operation::Export(crate::backup::Export::Begin { .. }))
+    };
     let counts = trio.sweeps(2_000);
     assert!(counts[follower] >= 3 && trio.group(follower).is_quarantined(), "{counts:?}");
 }
