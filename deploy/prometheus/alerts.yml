@@ -3,7 +3,7 @@ groups:
   - name: atoll
     rules:
       - alert: AtollNoLeader
-        expr: max by (job, keyspace) (atoll_raft_leader unless atoll_damaged == 1) == 0
+        expr: max by (job, keyspace) (atoll_raft_leader) == 0
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.keyspace }} has no leader" }

@@ -229,13 +229,15 @@ fn named(spec: &Spec, args: &Args, key: &[u8], expires: bool) -> (char, &'static
         let last = keys(spec, args).last();
         last.is_some_and(|last| args.is(last + 1, word))
     };
+    let is_flag =
+        |i: &usize| ["nx", "xx", "gt", "lt", "ch", "incr"].iter().any(|it| args.is(*i, it));
     let name = match spec.name {
         "expire" | "pexpire" | "expireat" | "pexpireat" => return ('g', "expire"),
         "getex" => return ('g', if expires { "expire" } else { "persist" }),
         "rename" | "renamenx" => return ('g', "rename_to"),
         "copy" => return ('g', "copy_to"),
         "persist" | "restore" => return ('g', spec.name),
-        "sort" => return ('l', "sortstore"),
+        _ if spec.public_name() == "sort" => return ('l', "sortstore"),
         "setnx" | "setex" | "psetex" | "getset" | "mset" | "msetnx" | "bitop" => "set",
         "etcd" => return ('$', "set"),
         "incr" | "decr" | "decrby" => "incrby",
@@ -269,7 +271,7 @@ fn named(spec: &Spec, args: &Args, key: &[u8], expires: bool) -> (char, &'static
             }
         }
         "zincrby" => "zincr",
-        "zadd" if (2..args.len()).any(|i| args.is(i, "incr")) => "zincr",
+        "zadd" if (2..args.len()).take_while(is_flag).any(|i| args.is(i, "incr")) => "zincr",
         "geoadd" => "zadd",
         "georadius" | "georadiusbymember" => "georadiusstore",
         "pfmerge" => "pfadd",

@@ -68,8 +68,8 @@ mod work;
 
 pub use changes::{Attempt, Changed, Lag, Left};
 pub use commands::{
-    LONGEST_REPLY, awaited, consumer_group, lost, may_wait, offers, only, patience, settled,
-    with_patience,
+    LONGEST_REPLY, awaited, consumer_group, lost, may_queue, may_wait, offers, only, patience,
+    settled, with_patience,
 };
 pub use db::{Burden, Db, Flushed};
 pub use entry::Entry;

@@ -302,6 +302,7 @@ impl Group {
             stalled: self.raft.is_stalled(now.mono),
             behind,
             damaged: None,
+            is_leaderless: false,
         }
     }
 }

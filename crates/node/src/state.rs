@@ -223,6 +223,7 @@ impl Node {
         self.damaged.values().map(|lost| ReplicaStatus {
             keyspace: lost.info.keyspace.name.clone(),
             damaged: Some(lost.place.clone()),
+            is_leaderless: crate::quorum::is_leaderless(lost.info.keyspace.contract.replication),
             ..ReplicaStatus::default()
         })
     }

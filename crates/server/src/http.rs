@@ -12,7 +12,7 @@ use crate::shard::Shard;
 use crate::socket::Stream;
 use axum::Router;
 use axum::extract::ConnectInfo;
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use hyper::server::conn::http1;
@@ -39,13 +39,18 @@ const QUESTIONS: usize = CONNECTIONS;
 const REST: u32 = 19;
 /// Connections that may be open.
 const CONNECTIONS: usize = 256;
+/// Each keeps the head of a request, of so many bytes at most; and the page that was made for it, for so long if it
+/// takes no more of that.
+const HEAD: usize = 16 << 10;
+const UNREAD: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug)]
 enum Topic {
     Live,
     Ready,
     Metrics,
-    Top,
+    /// Whether who asks is on this machine.
+    Top(bool),
 }
 
 type Answer = (StatusCode, String);
@@ -65,20 +70,30 @@ pub(crate) fn serve<P: Served>(
             admit(Stream::Plain(end), "http".into(), &serving);
         }
     });
-    let about = |topic| {
+    let answerer = |topic| {
         let (ask, questions) = mpsc::channel(QUESTIONS);
         tokio::task::spawn_local(answer(
             (topic, questions),
             (Rc::clone(&shard), certified),
             log.clone(),
         ));
+        (ask, topic)
+    };
+    let about = |topic| {
+        let (ask, topic) = answerer(topic);
         get(move || page(ask, topic))
+    };
+    let tops = [false, true].map(|is_local| answerer(Topic::Top(is_local)));
+    let top = move |ConnectInfo(from): ConnectInfo<SocketAddr>, headers: HeaderMap| {
+        let is_local = keyspaces::admit(false, from.ip(), &headers).is_ok();
+        let (ask, topic) = tops[usize::from(is_local)].clone();
+        page(ask, topic)
     };
     let router = Router::new()
         .route("/livez", about(Topic::Live))
         .route("/readyz", about(Topic::Ready))
         .route("/metrics", about(Topic::Metrics))
-        .route("/top", about(Topic::Top))
+        .route("/top", get(top))
         .merge(keyspaces::routes(Door { ends, certified }));
     tokio::task::spawn_local(accept(listener, router));
 }
@@ -95,14 +110,18 @@ async fn accept(listener: TcpListener, router: Router) -> Infallible {
 
 async fn converse(stream: TcpStream, from: SocketAddr, router: Router, reserve: Arc<Semaphore>) {
     let seat = (!crate::descriptors::can_spare(&stream)).then(|| reserve.try_acquire());
-    if matches!(seat, Some(Err(_))) || tune(&stream).is_err() {
+    let tuned = tune(&stream)
+        .and_then(|()| socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(UNREAD)));
+    if matches!(seat, Some(Err(_))) || tuned.is_err() {
         return;
     }
     let service = hyper::service::service_fn(|mut request| {
         request.extensions_mut().insert(ConnectInfo(from));
         tower::ServiceExt::oneshot(router.clone(), request)
     });
-    if let Err(error) = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await
+    let mut server = http1::Builder::new();
+    if let Err(error) =
+        server.max_buf_size(HEAD).serve_connection(TokioIo::new(stream), service).await
     {
         tracing::debug!(%from, %error, "an http client is gone");
     }
@@ -150,7 +169,7 @@ async fn page(questions: Questions, topic: Topic) -> Response {
         Ok(Ok((code, body))) => {
             let kind = match topic {
                 Topic::Metrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
-                Topic::Top => "application/json",
+                Topic::Top(_) => "application/json",
                 Topic::Live | Topic::Ready => "text/plain; charset=utf-8",
             };
             (code, [(header::CONTENT_TYPE, kind)], body).into_response()
@@ -174,7 +193,9 @@ async fn answer<P: Served>(
         let (code, text) = match topic {
             Topic::Live => (StatusCode::OK, "ok\n".to_owned()),
             Topic::Ready => readiness(&shard.look(P::status), shard.draining.get()),
-            Topic::Top => (StatusCode::OK, top(&shard.look(P::status), certified)),
+            Topic::Top(is_local) => {
+                (StatusCode::OK, top(&shard.look(P::status), certified || !is_local))
+            }
             Topic::Metrics => {
                 (StatusCode::OK, render(&shard.look(P::status), machine(&shard, &log)))
             }
@@ -187,9 +208,9 @@ async fn answer<P: Served>(
 }
 
 /// What the partitions that this node leads have to do, the busiest first. Nobody is asked who they are: so keys are
-/// named only where clients are not asked either.
-fn top(status: &Status, certified: bool) -> String {
-    let names_keys = status.is_public && !certified;
+/// named only to one who could read them as a client without being asked either, and is no `stranger`.
+fn top(status: &Status, stranger: bool) -> String {
+    let names_keys = status.is_public && !stranger;
     let row = |it: &Traffic| {
         let key = |(key, share): &(Bytes, u64)| {
             let key = String::from_utf8_lossy(key);

@@ -193,7 +193,7 @@ type Gauges = Family<ByKeyspace, Gauge<i64>>;
 fn replicas(registry: &mut Registry, replicas: &[ReplicaStatus]) {
     let mut gauge = |name: &str, help: &str, of: &dyn Fn(&ReplicaStatus) -> u64| {
         let family = Gauges::default();
-        for replica in replicas {
+        for replica in replicas.iter().filter(|it| !(it.is_leaderless && name.contains("_raft_"))) {
             let label = ByKeyspace { keyspace: replica.keyspace.clone() };
             family.get_or_create(&label).set(i64::try_from(of(replica)).unwrap_or(i64::MAX));
         }

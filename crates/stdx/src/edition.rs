@@ -38,7 +38,7 @@ pub enum Edition {
     /// not looked at after commands that bring nothing.
     Eleventh,
     /// Level 31: a long string is paid for once in an entry, however often its expiry is changed; SORT that does not
-    /// sort turns a list around for DESC.
+    /// sort turns a list around for DESC; ZRANGE refuses options that are repeated.
     Twelfth,
 }
 

@@ -29,6 +29,7 @@ pub use answer::LONGEST_REPLY;
 pub use blocking::{
     awaited, consumer_group, lost, may_wait, offers, only, patience, settled, with_patience,
 };
+pub use streams::may_queue;
 
 use crate::number;
 use crate::spec::{Keys, Spec, lookup, wrong_arity};

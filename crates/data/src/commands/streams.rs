@@ -8,6 +8,7 @@ mod pending;
 mod read;
 mod trim;
 
+pub use groups::may_queue;
 pub(super) use read::{Reading, lost};
 
 use super::answer::listed;

@@ -220,6 +220,18 @@ fn a_rank_comes_with_its_score_from_the_eleventh_edition_on() {
 }
 
 #[test]
+fn a_range_is_said_once_from_the_twelfth_edition_on() {
+    let mut db = Db::default();
+    for line in ["ZRANGESTORE d z 5 6 REV REV", "ZRANGE z 1 2 BYLEX BYSCORE"] {
+        for (edition, refusal) in [(Edition::Eleventh, ""), (Edition::Twelfth, "ERR syntax error")]
+        {
+            db.begin(edition);
+            assert_eq!(error(execute(&mut db, at(2, 2), &args(line))), refusal, "{line}");
+        }
+    }
+}
+
+#[test]
 fn a_list_that_is_not_sorted_is_turned_around_from_the_twelfth_edition_on() {
     let mut db = Db::default();
     run(&mut db, at(1, 1), "RPUSH l c a b d");

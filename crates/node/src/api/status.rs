@@ -101,4 +101,6 @@ pub struct ReplicaStatus {
     pub behind: bool,
     /// Why it is not served, if so.
     pub damaged: Option<String>,
+    /// Whether it is a damaged one over quorums, which nobody leads.
+    pub is_leaderless: bool,
 }

@@ -57,6 +57,7 @@ impl Conn {
             let name = spec.name.to_uppercase();
             return Err(Reply::err(format!("ERR {name} is not allowed in transactions")));
         }
+        data::may_queue(&args)?;
         let multi = self.multi.as_mut().expect("queued within MULTI");
         // All its scripts run as the user that the connection has at its end.
         let scripts = |(spec, _): &Known| spec.group == data::Group::Scripting;

@@ -157,3 +157,12 @@ fn nor_does_a_selected_keyspace_answer_for_one_that_its_node_has_missed() {
     assert!(trio.run(2, 1, &["KEYS acct:*"]).starts_with("-CLUSTERDOWN"));
     assert!(trio.run(2, 1, &["MULTI", "KEYS acct:*", "EXEC"]).starts_with("+OK +QUEUED -"));
 }
+
+#[test]
+fn a_subcommand_of_streams_that_lacks_arguments_aborts_its_transaction() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    for line in ["XGROUP CREATE s g", "XINFO CONSUMERS s"] {
+        let said = trio.run(0, 1, &["MULTI", "DEL a", line, "EXEC", "EXISTS a"]);
+        assert!(said.contains("-EXECABORT") && said.ends_with(":1"), "{said}");
+    }
+}

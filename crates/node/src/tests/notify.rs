@@ -73,3 +73,13 @@ fn consumers_are_told_of_once() {
     let new = "xgroup-createconsumer";
     assert_eq!(told, ["xgroup-create", "xadd", new, new, "xgroup-delconsumer"], "{heard}");
 }
+
+#[test]
+fn events_are_named_by_what_was_done_in_any_keyspace() {
+    let mut trio = Trio::after(&["CONFIG SET notify-keyspace-events Klz"]);
+    trio.run(0, 2, &["PSUBSCRIBE *"]);
+    trio.run(0, 1, &["SELECT 1", "RPUSH l 2 1", "SORT l STORE d", "ZADD z 1 incr"]);
+    trio.turns(100);
+    let heard = trio.given(0, 2);
+    assert!(heard.contains(":d $9 sortstore") && heard.ends_with(":z $4 zadd"), "{heard}");
+}

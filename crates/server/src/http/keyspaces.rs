@@ -11,11 +11,12 @@
 //!
 //! Each is one command of a client like any other, so there is one gateway, one parser and one set of rules. The
 //! password is that of clients: `Authorization: Bearer PASSWORD`. Since it travels in the clear, only the machine
-//! itself is served; and never a page in a browser, which names its `Origin`: any page could ask a port of the machine
-//! it is shown on.
+//! itself is served; and never a page in a browser, which names its `Origin`, or a `Host` of its own that it has
+//! made to stand for this machine: any page could ask a port of the machine it is shown on.
 
 use axum::Router;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, RawPathParams, State};
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
@@ -71,12 +72,16 @@ async fn serve(
     if let Err(why) = admit(door.certified, from.ip(), &headers) {
         return refused(StatusCode::FORBIDDEN, why);
     }
+    if uri.query().is_some() {
+        return refused(StatusCode::BAD_REQUEST, "expected no query: clauses are the body");
+    }
     let named: Vec<&str> = named.iter().map(|(_, value)| value).collect();
     let explains = uri.path().split('/').nth(3) == Some("explain");
     let Some(words) = command(&method, &named, explains, &body) else {
         return refused(StatusCode::METHOD_NOT_ALLOWED, "expected GET, PUT, PATCH or DELETE");
     };
-    let password = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let password = headers.get(header::AUTHORIZATION).map(|value| value.as_bytes());
+    let password = password.and_then(|value| str::from_utf8(value).ok());
     let password = password.and_then(|value| value.strip_prefix("Bearer "));
     let words = words.into_iter().map(str::to_owned).collect();
     // A handler must be `Send`, and a reply is not. In a set, so that the task ends if the asker leaves.
@@ -96,10 +101,22 @@ async fn respond(door: Door, password: Option<String>, words: Vec<String>) -> Re
 }
 
 /// Whether this asker may ask at all; whether its password is right, the node says.
-fn admit(certified: bool, from: IpAddr, headers: &HeaderMap) -> Result<(), &'static str> {
+pub(super) fn admit(
+    certified: bool,
+    from: IpAddr,
+    headers: &HeaderMap,
+) -> Result<(), &'static str> {
+    let is_plain = |host: &header::HeaderValue| {
+        let Ok(named) = Authority::try_from(host.as_bytes()) else { return false };
+        let host = named.host().trim_matches(['[', ']']);
+        host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok()
+    };
     match () {
         () if headers.contains_key(header::ORIGIN) => Err("pages in a browser are not served"),
         () if !from.to_canonical().is_loopback() => Err("only the node's own machine is served"),
+        () if !headers.get(header::HOST).is_none_or(is_plain) => {
+            Err("ask as `localhost` or by an IP address: any other name may be that of a page")
+        }
         () if certified => Err("clients of this node show certificates, which cannot be done here"),
         () => Ok(()),
     }
@@ -179,6 +196,7 @@ async fn next(stream: &mut TcpStream, replies: &mut ReplyParser) -> io::Result<R
 fn code(error: &str) -> StatusCode {
     match error.split(' ').next().unwrap_or_default() {
         "NOAUTH" | "WRONGPASS" => StatusCode::UNAUTHORIZED,
+        "NOPERM" => StatusCode::FORBIDDEN,
         "CLUSTERDOWN" | "TRYAGAIN" | "BEHIND" | "LOADING" => StatusCode::SERVICE_UNAVAILABLE,
         "UNKNOWN" => StatusCode::GATEWAY_TIMEOUT,
         _ if error.starts_with("ERR no such keyspace") => StatusCode::NOT_FOUND,

@@ -69,6 +69,19 @@ fn metrics_have_base_units_and_totals() {
 }
 
 #[test]
+fn a_damaged_replica_lacks_a_leader_unless_it_is_one_over_quorums() {
+    for is_leaderless in [false, true] {
+        let replicas =
+            vec![ReplicaStatus { is_leaderless, ..replica("a", None, Some("log-3:512")) }];
+        let (log, peers) = (LogMetrics::default(), Vec::new());
+        let machine = Machine { clients: 0, refused: 0, polled: 0.0, peers, log, tls: None };
+        let text = render(&Status { replicas, ..Status::default() }, machine);
+        assert!(text.contains("atoll_damaged{keyspace=\"a\"} 1"));
+        assert_eq!(text.contains("atoll_raft_leader{"), !is_leaderless);
+    }
+}
+
+#[test]
 fn top_names_keys_only_where_any_client_may_see_them() {
     let hot = vec![(Bytes::from(&b"secret"[..]), 90)];
     let traffic =

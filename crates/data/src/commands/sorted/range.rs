@@ -116,15 +116,16 @@ impl Query<'_> {
         let (mut with_scores, mut limit, mut i) = (false, None, from + 2);
         let stores = from > 2;
         while i < args.len() {
+            let may = |is_new: bool| said.is_none() && (is_new || edition < Edition::Twelfth);
             match () {
                 () if args.is(i, "withscores") && !stores => with_scores = true,
                 () if args.is(i, "limit") && i + 2 < args.len() => {
                     limit = Some((integer(args, i + 1)?, integer(args, i + 2)?));
                     i += 2;
                 }
-                () if args.is(i, "rev") && said.is_none() => reverse = true,
-                () if args.is(i, "byscore") && said.is_none() => by = By::Score,
-                () if args.is(i, "bylex") && said.is_none() => by = By::Lex,
+                () if args.is(i, "rev") && may(!reverse) => reverse = true,
+                () if args.is(i, "byscore") && may(by == By::Rank) => by = By::Score,
+                () if args.is(i, "bylex") && may(by == By::Rank) => by = By::Lex,
                 () => return Err(syntax()),
             }
             i += 1;

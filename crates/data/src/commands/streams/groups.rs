@@ -6,6 +6,15 @@ use crate::value::{Id, LONGEST_NAME, Progress};
 use crate::view::Writer;
 use wire::resp::{Args, Reply};
 
+/// Refuses an XGROUP or XINFO that Redis would not queue in a transaction. In a log it is an error like any other.
+pub fn may_queue(args: &Args) -> Result<(), Reply> {
+    match () {
+        () if args.is(0, "xgroup") => known(args, &SUBCOMMANDS),
+        () if args.is(0, "xinfo") => known(args, &super::info::SUBCOMMANDS),
+        () => Ok(()),
+    }
+}
+
 /// What Redis says of a subcommand before it looks at anything else; each is given with its arity.
 pub(super) fn known(args: &Args, all: &[(&str, i32)]) -> Result<(), Reply> {
     let Some((sub, arity)) = all.iter().find(|(sub, _)| args.is(1, sub)) else {

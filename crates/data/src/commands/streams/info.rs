@@ -9,7 +9,7 @@ use crate::value::{Id, Progress};
 use crate::view::View;
 use wire::resp::{Args, Reply};
 
-const SUBCOMMANDS: [(&str, i32); 4] =
+pub(super) const SUBCOMMANDS: [(&str, i32); 4] =
     [("stream", -3), ("groups", 3), ("consumers", 4), ("help", 2)];
 const HELP: [&str; 6] = [
     "CONSUMERS <key> <groupname>",

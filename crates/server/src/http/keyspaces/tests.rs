@@ -35,6 +35,12 @@ fn who_may_ask() {
     assert!(admit(false, far, &none).is_err());
     assert!(admit(true, near, &none).is_err());
     assert!(admit(false, near, &page).is_err());
+    for (host, is_served) in
+        [("localhost:7201", true), ("[::1]:7201", true), ("evil.example", false)]
+    {
+        let named = HeaderMap::from_iter([(header::HOST, host.parse().unwrap())]);
+        assert_eq!(admit(false, near, &named).is_ok(), is_served, "{host}");
+    }
 }
 
 #[test]
