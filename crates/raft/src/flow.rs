@@ -59,9 +59,7 @@ impl Raft {
 
     /// How many bytes [`crate::Request::Room`] would let go to `peer` now.
     pub fn room_needed(&self, peer: NodeId) -> usize {
-        let progress = self.leads().and_then(|it| it.followers.get(&peer));
-        let is_short = progress.is_some_and(|it| it.probes == FULL_PROBES);
-        let most = if is_short { 0 } else { self.config.max_append_bytes };
+        let most = if self.probes_shortly(peer) { 0 } else { self.config.max_append_bytes };
         match self.due(peer) {
             Some(Due::Entries(prev)) => {
                 self.log.batch(prev.index + 1, most).map(Entry::bytes).sum()
@@ -69,6 +67,13 @@ impl Raft {
             Some(Due::Loaded(bytes) | Due::Chunk(bytes)) => bytes,
             Some(Due::Spooled(_) | Due::Transfer) | None => 0,
         }
+    }
+
+    /// Whether `peer` gets one entry at a time. Not a witness: one that is full takes entries for the sake of a change
+    /// of members behind them, and must see that.
+    pub(crate) fn probes_shortly(&self, peer: NodeId) -> bool {
+        let progress = self.leads().and_then(|it| it.followers.get(&peer));
+        progress.is_some_and(|it| it.probes == FULL_PROBES) && !self.is_witness(peer)
     }
 
     fn due(&self, peer: NodeId) -> Option<Due> {

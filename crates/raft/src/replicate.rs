@@ -110,12 +110,12 @@ impl Raft {
         (prev, mut entries): (LogId, Vec<Entry>),
         out: &mut Effects<Raft>,
     ) {
+        if self.probes_shortly(peer) {
+            entries.truncate(1);
+        }
         let (term, commit) = (self.term, self.commit_for(peer, self.commit));
         let leader = self.leader_mut().expect("it feeds");
         let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
-        if progress.probes == FULL_PROBES {
-            entries.truncate(1);
-        }
         progress.sent(prev.index + 1, &entries, now);
         (progress.sent_after, progress.loaded) = (leader.reads.round, None);
         progress.told = commit.min(prev.index + entries.len() as u64);

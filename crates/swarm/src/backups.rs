@@ -13,7 +13,7 @@ use check::Key;
 use node::contract::TableKind;
 use node::{GroupId, Replay};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use stdx::{Bytes, Duration, Prng};
+use stdx::{Bytes, Duration, NodeId, Prng};
 use wire::resp::{Args, Reply};
 
 /// Its number among the clients; even, for who is odd may read from replicas.
@@ -204,6 +204,11 @@ impl Run<'_> {
         let Some(client) = self.clients.iter().position(|it| it.number == ARCHIVIST) else {
             return Ok(());
         };
+        // A founder has died before it was heard: there are no restores in that cluster.
+        let is_stunted = |id: &NodeId| self.world.core(*id).is_some_and(|core| core.level() == 0);
+        if self.living().iter().all(is_stunted) && self.living().len() < self.world.ids().count() {
+            return Ok(());
+        }
         let end = self.world.now() + Duration::from_secs(120);
         while self.archivist.brought.is_some() {
             if self.world.now() >= end {

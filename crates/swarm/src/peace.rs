@@ -68,7 +68,7 @@ impl Run<'_> {
     }
 
     /// The nodes that did not stop for good: a majority, which must do without the others.
-    fn living(&self) -> Vec<NodeId> {
+    pub(crate) fn living(&self) -> Vec<NodeId> {
         let there = |id: &NodeId| !self.world.is_gone(*id) && !self.is_awaited(*id);
         self.world.ids().filter(there).collect()
     }
