@@ -425,8 +425,8 @@ impl Node {
         }
     }
 
-    /// It was not executed there. It is sent on at once if another node is named, and within a heartbeat if none is: most
-    /// handovers are over by then.
+    /// It was not executed there. It is sent on at once if another node is named, and within a heartbeat if none is:
+    /// most handovers are over by then.
     fn redirect(&mut self, now: Now, number: u64, leader: Option<NodeId>, out: &mut Effects<Node>) {
         let me = self.identity.node;
         let Some(group) = self.gateway.ops.get(&number).map(|op| op.group) else { return };
