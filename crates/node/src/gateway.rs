@@ -334,7 +334,7 @@ pub(crate) struct Op {
     /// The other node that it was last meant for.
     pub(crate) asked: Option<NodeId>,
     /// How often it has been turned away since it last had to wait for a retry.
-    pub(crate) detours: u8,
+    pub(crate) rebuffs: u8,
     /// When it is sent again before that.
     pub(crate) again: Option<Instant>,
     /// Its group has it among those who wait for an element.

@@ -212,8 +212,8 @@ impl Node {
             return;
         }
         let is_patient = |since: Instant| now.mono.since(since) < FOR_A_BACKUP;
-        let hasty = self.config.planted.is(Mutant::LeaveToAnybody);
-        if decides && !hasty && it.held_up(&self.groups[&id]).is_some_and(is_patient) {
+        let is_careless = self.config.planted.is(Mutant::LeaveToAnybody);
+        if decides && !is_careless && it.held_up(&self.groups[&id]).is_some_and(is_patient) {
             return;
         }
         match step {

@@ -26,7 +26,7 @@
 //! | `links`, `peer` | links to and from other nodes; `greeting`: how they begin; `outbound`: what waits to be sent |
 //! | `whereabouts` | where a peer's name leads; `lobby`: who has connected and is not known |
 //! | `http`, `metrics` | `/metrics`, `/livez`, `/readyz` |
-//! | `disk` | [`FileDisk`], the real [`storage::Disk`], and its `trash`; `brake`: one that is slow on demand |
+//! | `disk` | [`FileDisk`], the real [`storage::Disk`], its `handles` and `trash`; `brake`: one slow on demand |
 //! | `disk/untouched` | [`Untouched`]: one that is only read |
 //! | `clock` | time, and the first seed |
 //!

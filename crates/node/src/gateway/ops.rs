@@ -14,7 +14,7 @@ const SOON: Duration = Duration::from_micros(100);
 /// Nodes that know no better pass a request around in a circle. One that was turned away so often rests for a
 /// heartbeat; and after so often it waits for its retry.
 const AT_ONCE: u8 = 3;
-const DETOURS: u8 = 6;
+const REBUFFS: u8 = 6;
 /// One that waits for an element is asked about after this long, in case the answer was lost.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
@@ -87,7 +87,7 @@ impl Node {
             tried,
             asked,
             waits,
-            detours: 0,
+            rebuffs: 0,
             again: None,
             forgotten: None,
         };
@@ -317,7 +317,7 @@ impl Node {
             if let Some(op) = self.gateway.ops.get_mut(&number).filter(|op| op.tried.is_some())
                 && op.again.take().is_none()
             {
-                op.detours = 0;
+                op.rebuffs = 0;
                 // One that may wait is answered from the state, by a leader that sleeps on.
                 let (id, wakes) = (op.group, !matches!(op.operation, Operation::Wait { .. }));
                 let asked = op.asked;
@@ -444,12 +444,12 @@ impl Node {
             return; // The answer to an earlier try.
         }
         // Who names nobody may have too much to do: that costs all the tries up to the next rest.
-        let tries = if leader.is_some() { 1 } else { AT_ONCE - op.detours % AT_ONCE };
-        (op.detours, op.again) = (op.detours.saturating_add(tries), None);
-        if op.detours > DETOURS {
+        let tries = if leader.is_some() { 1 } else { AT_ONCE - op.rebuffs % AT_ONCE };
+        (op.rebuffs, op.again) = (op.rebuffs.saturating_add(tries), None);
+        if op.rebuffs > REBUFFS {
             return self.unhint(group, asked);
         }
-        if op.detours % AT_ONCE == 0 {
+        if op.rebuffs % AT_ONCE == 0 {
             // At one moment for many: each retry looks at all requests.
             let grain = u64::try_from(self.config.heartbeat.as_nanos() / 2).unwrap_or(0).max(1);
             let again = *op.again.insert(Instant((now.mono.0 + grain).next_multiple_of(grain)));
