@@ -78,7 +78,7 @@ pub struct Group {
     /// Whether an operator has said that this replica, which leads, is to.
     pub(crate) chosen: bool,
     /// Whether the operator has heard that this replica, a witness, has no room.
-    pub(crate) told_full: bool,
+    pub told_full: bool,
     /// When it heard of its leader, or became it.
     pub(crate) led_since: Instant,
     /// Since when it has had none, through however many terms.

@@ -8,7 +8,7 @@ use node::contract::TableKind;
 use node::{Config, Content, Event, Group, GroupId, Invitation, Node, Packet, Record};
 use sim::disk::Crash;
 use sim::{Boot, BootFailed, Booted, SimDisk, Start};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use stdx::{Bytes, NodeId, Prng};
 use storage::{Ask, Engine, Log, LogConfig};
 use wire::Batch;
@@ -32,6 +32,8 @@ pub(crate) struct NodeBoot {
     pub(crate) filled: BTreeMap<NodeId, Engine<SimDisk>>,
     /// The tables to which starts have applied entries, until they are counted.
     pub(crate) redone: Vec<TableKind>,
+    /// Nodes that start without a ceiling of memory.
+    pub(crate) roomy: BTreeSet<NodeId>,
     /// What starts have reported.
     pub(crate) events: Vec<(NodeId, Event)>,
 }
@@ -87,6 +89,9 @@ impl Boot for NodeBoot {
         let mut config = Config { node: start.node, zone, ..self.config.clone() };
         if self.upgrades && start.starts == 0 {
             config.level = 0;
+        }
+        if self.roomy.contains(&start.node) {
+            config.tables.memory = 0;
         }
         if self.is_awaited(start.node) {
             let disk = Some(Box::new(start.disk));

@@ -2,12 +2,15 @@
 
 use crate::moves::now_and_then;
 use crate::plan::Request;
+use crate::run::Run;
 use crate::setup::{Draw, Options, Setup, Workload};
 use sim::Fault;
 use stdx::{Duration, NodeId, Prng};
 
 /// The operator's number among the clients; even, for who is odd may read from replicas.
 const OPERATOR: u64 = 66;
+/// How long the operator takes to start a node again.
+const RESTART: Duration = Duration::from_secs(1);
 
 impl Options {
     /// The worlds of [`Options::rot`], cramped and with any profile. Every seventh has keys in bulk.
@@ -50,4 +53,29 @@ pub(crate) fn requests(draw: &Draw, faults: &[(Duration, Fault)], mut prng: Prng
     }
     all.retain(|it| it.at < draw.setup.length);
     all
+}
+
+impl Run<'_> {
+    /// Beside a replica that is gone, a full witness stops writes by design, and with them reads of keys that have
+    /// expired. The operator does what docs/contract.md says, and starts it with more memory; whether there was one.
+    pub(crate) fn relieve_witnesses(&mut self) -> bool {
+        let living = self.living();
+        if !self.world.ids().any(|id| self.world.is_gone(id)) {
+            return false;
+        }
+        let is_full = |id: &NodeId| {
+            self.world.core(*id).is_some_and(|core| core.groups().any(|(_, it)| it.told_full))
+        };
+        let full: Vec<NodeId> = living.into_iter().filter(is_full).collect();
+        let mut any = false;
+        for id in full {
+            if self.world.boot_mut().roomy.insert(id) {
+                self.world.apply(&Fault::Crash(id));
+                self.world.schedule(self.world.now() + RESTART, Fault::Restart(id));
+                self.counters.add("witnesses given more memory", 1);
+                any = true;
+            }
+        }
+        any
+    }
 }

@@ -48,15 +48,30 @@ impl Run<'_> {
 
     /// Waits until every group has one leader that all its members know.
     pub(crate) fn settle(&mut self) -> Result<(), Verdict> {
-        let end = self.world.now() + self.patience();
-        while self.world.now() < end {
-            self.go(self.world.now() + TICK)?;
-            if self.quiet() && self.unsettled().is_none() {
-                return Ok(());
+        let waits = |run: &Self| (!run.quiet()).then(|| "a client still waits".into());
+        let open = |run: &Self| run.unsettled().or_else(|| waits(run));
+        let Some(what) = self.wait(self.patience(), open)? else { return Ok(()) };
+        Err(Verdict::Stuck(format!("{:?} after the last fault: {what}", self.patience())))
+    }
+
+    /// Runs until nothing is `open`, or says what still is after `patience`.
+    fn wait(
+        &mut self,
+        patience: Duration,
+        open: impl Fn(&Self) -> Option<String>,
+    ) -> Result<Option<String>, Verdict> {
+        loop {
+            let end = self.world.now() + patience;
+            while self.world.now() < end {
+                self.go(self.world.now() + TICK)?;
+                if open(self).is_none() {
+                    return Ok(None);
+                }
+            }
+            if !self.relieve_witnesses() {
+                return Ok(open(self));
             }
         }
-        let what = self.unsettled().unwrap_or_else(|| "a client still waits".into());
-        Err(Verdict::Stuck(format!("{:?} after the last fault: {what}", self.patience())))
     }
 
     /// A node that crashed amid a rebuild has left a view at its leader. That is dropped after 30 s, and whoever was
@@ -176,14 +191,8 @@ impl Run<'_> {
         }
         // Keys of several partitions are read one after the other, perhaps over a detour.
         let keys = u32::try_from(self.other_keys().len()).expect("some thousands");
-        let end = self.world.now() + self.patience() + TICK * keys;
-        while self.world.now() < end {
-            self.go(self.world.now() + TICK)?;
-            if self.unanswered(first).is_none() {
-                return Ok(());
-            }
-        }
-        Err(Verdict::Stuck(self.unanswered(first).unwrap_or_default()))
+        let left = self.wait(self.patience() + TICK * keys, |run| run.unanswered(first))?;
+        left.map_or(Ok(()), |text| Err(Verdict::Stuck(text)))
     }
 
     /// The keys that were written in bulk. One node reads them; that all hold the same, the onlooker sees.
@@ -205,15 +214,10 @@ impl Run<'_> {
 
     /// Every replica of a group reaches the same index, and is then equal (which the onlooker compares).
     pub(crate) fn converge(&mut self) -> Result<(), Verdict> {
-        let end = self.world.now() + self.patience();
-        while self.world.now() < end {
-            self.go(self.world.now() + TICK)?;
-            if self.apart().is_none() {
-                return self.watch.compare(&self.world, 1).map_err(Verdict::Unsafe);
-            }
+        match self.wait(self.patience(), Self::apart)? {
+            None => self.watch.compare(&self.world, 1).map_err(Verdict::Unsafe),
+            Some(text) => Err(Verdict::Stuck(format!("replicas do not catch up: {text}"))),
         }
-        let text = self.apart().unwrap_or_default();
-        Err(Verdict::Stuck(format!("replicas do not catch up: {text}")))
     }
 
     fn apart(&self) -> Option<String> {

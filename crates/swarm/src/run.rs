@@ -199,6 +199,7 @@ impl<'a> Run<'a> {
     fn new(plan: &'a Plan, story: usize) -> Run<'a> {
         let setup = plan.setup.clone();
         let boot = NodeBoot {
+            roomy: BTreeSet::new(),
             config: setup.node.clone(),
             log: crate::boot::log_config(plan.seed, &setup),
             upgrades: setup.profile == Profile::Upgrades,

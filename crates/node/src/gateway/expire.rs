@@ -1,5 +1,6 @@
 //! Requests whose time is over: each command hears whether it may have been done, and what was missing.
 
+use super::route::is_coming;
 use super::{Busy, Counters, Op, What};
 use crate::api::ConnId;
 use crate::group::Group;
@@ -162,15 +163,19 @@ impl Node {
 
     /// What a request was missing, of which a part may have been `open`.
     fn why_late(&self, now: Now, what: &What, group: GroupId, open: Option<&Op>) -> String {
-        let between = self.catalog().reshards().next().map(|(keyspace, _)| &keyspace.name);
+        let catalog = self.catalog();
+        let between = catalog.reshards().next().map(|(keyspace, _)| &keyspace.name);
         match (what, between) {
             (What::Epoch { .. }, Some(name)) => {
                 format!("keys of keyspace {name} are still on their way to another partition")
             }
             // A declaration asks others for keys that it would hide: one of them keeps it waiting.
             (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
+            (What::Epoch { .. }, _) if catalog.iter().any(|it| is_coming(catalog, it)) => {
+                self.no_quorum(now, self.silent(now).unwrap_or(group))
+            }
             (What::Gone { name, .. }, _)
-                if self.catalog().get(name).is_some_and(|it| self.catalog().awaits_nodes(it)) =>
+                if catalog.get(name).is_some_and(|it| catalog.awaits_nodes(it)) =>
             {
                 "too few nodes are left for a new default: add some".into()
             }

@@ -320,7 +320,8 @@ impl Node {
         (spec, args): Known,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if matches!(spec.run, Run::Write(_)) {
+        // Who waits does so in the state of a group.
+        if matches!(spec.run, Run::Write(_)) || data::may_wait(spec, &args) {
             self.declare(now, id, (name, None), vec![args], out);
             return Ok(());
         }

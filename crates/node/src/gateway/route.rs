@@ -2,7 +2,7 @@
 
 use super::spread::{Merge, Shares};
 use crate::catalog::{Catalog, Keyspace};
-use crate::contract::{PartitionBy, Replication, TableKind, check_name, keyspace_of};
+use crate::contract::{PartitionBy, Replication, TableKind, check_name, is_numbered, keyspace_of};
 use crate::message::GroupId;
 use crate::quorum::is_leaderless;
 use alloc::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub(crate) enum Route {
     Undeclared(String),
     /// To the selected keyspace, which holds no keys with a prefix like this yet: it must be told first.
     Pure(String),
-    /// Keys of it are being handed over: where to will be known soon.
+    /// Keys of it are being handed over, or its `db<number>` is being declared: where to will be known soon.
     Soon,
     /// Nowhere.
     Refused(Reply),
@@ -43,9 +43,14 @@ fn serves(catalog: &Catalog, keyspace: &Keyspace) -> Result<(), Reply> {
     if keyspace.active {
         return Ok(());
     }
-    // Safe to retry, and clients do: nothing was done.
     let how = if catalog.is_dropping(&keyspace.name) { "dropped" } else { "declared" };
     Err(Reply::err(format!("TRYAGAIN keyspace {} is being {how}", keyspace.name)))
+}
+
+/// A `db<number>` that somebody's first write declares. Others wait for it: to them it has always been there.
+pub(super) fn is_coming(catalog: &Catalog, keyspace: &Keyspace) -> bool {
+    let Keyspace { name, active, .. } = keyspace;
+    !active && is_numbered(name) && !catalog.is_dropping(name) && !catalog.is_sealed(name)
 }
 
 /// The selected keyspace is not there: a `db<number>` comes with its first key, any other was dropped.
@@ -73,6 +78,9 @@ pub(crate) fn locate(catalog: &Catalog, selected: &str, key: &[u8]) -> Result<Ro
         return Ok(Route::Pure(selected.into()));
     }
     let Some(keyspace) = home.or_else(|| catalog.get(selected)) else { return missing(selected) };
+    if is_coming(catalog, keyspace) {
+        return Ok(Route::Soon);
+    }
     serves(catalog, keyspace)?;
     if keyspace.is_between(key) {
         return Ok(Route::Soon);
@@ -149,6 +157,9 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
         let Some(keyspace) = named.or_else(|| catalog.get(selected)) else {
             return missing(selected);
         };
+        if is_coming(catalog, keyspace) {
+            return Ok(Route::Soon);
+        }
         serves(catalog, keyspace)?;
         return everywhere(catalog.level(), keyspace, spec);
     };

@@ -552,3 +552,40 @@ fn an_entry_reaches_wherever_its_element_may_be_moved_and_no_further() {
     trio.group(leader).machine.keys().unwrap().waiters.reach(&mut keys);
     assert_eq!(keys.concat(), b"qqrrs", "in this order: it decides where an entry ends");
 }
+
+#[test]
+fn a_reader_waits_in_a_database_that_nobody_has_written() {
+    let mut trio = settled();
+    assert_eq!(trio.run(1, 2, &["SELECT 3"]), "+OK");
+    trio.replies.clear();
+    trio.send(1, 2, "XREAD BLOCK 0 STREAMS s $");
+    trio.turns(2_000);
+    assert_eq!(trio.given(1, 2), "");
+    trio.commands(0, 1, &["SELECT 3", "XADD s 1-1 f v"]);
+    trio.turns(100);
+    assert!(trio.given(1, 2).contains("1-1"));
+}
+
+/// Each begins a moment later than the one before, so that one meets every stage of the declaration.
+#[test]
+fn nobody_is_refused_while_a_first_write_declares_a_database() {
+    let mut trio = settled();
+    let asked: [&[&str]; 6] = [
+        &["INCR n"],
+        &["GET n"],
+        &["DBSIZE"],
+        &["WATCH n"],
+        &["MULTI", "INCR n", "EXEC"],
+        &["BLPOP none 0.1"],
+    ];
+    for conn in 18..126 {
+        let n = conn as usize % 3;
+        trio.ask(n, Request::Open { conn: ConnId(conn), address: String::new() });
+        trio.commands(n, conn, &[&["SELECT 3"], asked[conn as usize / 3 % 6]].concat());
+        trio.turns(usize::from(conn % 6 == 0));
+    }
+    trio.turns(3_000);
+    let refused: Vec<_> = trio.replies.iter().filter(|(.., it)| it.contains("AGAIN")).collect();
+    assert!(refused.is_empty(), "{refused:?}");
+    assert_eq!(trio.run(0, 1, &["SELECT 3", "GET n"]), "+OK $2 36");
+}
