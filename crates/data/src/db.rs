@@ -12,7 +12,7 @@ use core::cell::OnceCell;
 use std::collections::BTreeSet;
 use stdx::{Bytes, Planted, Prng};
 use storage::{
-    Answer, Ask, CachedTable, MemoryTable, MissingTable, Scanned, TableId, Ticket, Weigh,
+    Answer, Ask, Build, CachedTable, MemoryTable, MissingTable, Scanned, TableId, Ticket, Weigh,
 };
 use wire::{Wire, WireError};
 
@@ -47,6 +47,8 @@ pub(crate) fn encode(key: &[u8], entry: &Entry, out: &mut Vec<u8>) {
 }
 
 impl Weigh for Entry {
+    const BUILD: Build = Build(Entry::build);
+
     fn weight(&self) -> usize {
         self.value.bytes_len() + size_of::<Entry>()
     }

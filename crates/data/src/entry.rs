@@ -1,8 +1,9 @@
 //! What a key holds.
 
-use crate::value::{Kind, Value};
+use crate::value::{Encoded, Kind, Value};
 use alloc::vec::Vec;
 use stdx::Bytes;
+use storage::Stored;
 use wire::resp::Reply;
 use wire::{Reader, Wire, WireError};
 
@@ -76,6 +77,20 @@ impl Entry {
     /// A whole entry, or a part and whether it goes on.
     pub(crate) fn decode_part(from: &mut Reader<'_>) -> Result<(Entry, bool), WireError> {
         Entry::decode_with(from, Value::decode)
+    }
+
+    /// On the engine's thread: decodes a collection that takes long. Strings cannot leave the thread that made them.
+    pub(crate) fn build(encoded: Vec<u8>) -> Stored {
+        let entry = Encoded::takes_long(&encoded).then(|| wire::decode_all(&encoded));
+        let Some(Ok(Entry { value: Value::Collection(all), created, modified, version, expiry })) =
+            entry
+        else {
+            return Stored::Encoded(encoded);
+        };
+        Stored::built(move || {
+            let value = Value::Collection(all.clone()); // Its trees are shared, not copied.
+            Entry { value, created, modified, version, expiry }
+        })
     }
 
     /// An entry with nothing in its value but the type.

@@ -4,6 +4,7 @@
 //! the size.
 
 use crate::backup::BackedUp;
+use crate::catalog::CATALOG_GROUP;
 use crate::message::GroupId;
 use crate::snapshot::Purpose;
 use crate::state::Node;
@@ -26,6 +27,14 @@ const HOLD: u64 = 16 << 20;
 /// A follower that lacks more than this part of the state is served sooner by a snapshot.
 const HOLD_PART: u64 = 4;
 
+/// A short entry may be much work, or load a large value, and each start does that again. So much of either counts as a
+/// byte of log: by default a snapshot follows half a minute of them.
+pub(crate) const WORK_A_BYTE: u64 = 256;
+pub(crate) const LOADED_A_BYTE: u64 = 16;
+
+/// A catalog that changes all the time adds so many bytes of snapshots to the log.
+const CATALOG_IN_AN_INTERVAL: u64 = 64 << 10;
+
 /// So many groups move on at once at most.
 const TOGETHER: usize = 128;
 
@@ -44,7 +53,7 @@ impl Node {
         self.sweep.unstage(group.take_overtaken());
         let excused = if planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
         let log = group.raft.log_bytes().saturating_sub(excused) as u64;
-        let outweighs = log + group.redone > least.max(part);
+        let outweighs = log + group.redone + group.effort > least.max(part);
         // So much may have been there when the transfer began.
         let before = if planted.is(Mutant::TransferPaysForLog) { 0 } else { part };
         let is_overdue = log > before + in_all;
@@ -251,6 +260,23 @@ impl Node {
     /// Whether a group could [move on](Node::move_on) now, and would leave no entry behind.
     pub(crate) fn can_move_on(&mut self, id: GroupId) -> bool {
         !self.halted(id) && self.is_unoccupied(id) && self.to_carry(id).is_some()
+    }
+
+    /// An interval is over. Raft keeps no commit index on disk: until a node that starts meets a majority of the
+    /// catalog, it routes by its snapshot, and calls the functions of that.
+    pub(crate) fn save_catalog(&mut self, out: &mut Effects<Node>) {
+        let Some(catalog) = self.groups.get(&CATALOG_GROUP) else { return };
+        if catalog.machine.applied() <= catalog.raft.mark().index {
+            return;
+        }
+        if self.gateway.saves_in == 0 {
+            let bytes = catalog.machine.bytes() + self.catalog().shared_bytes() as u64;
+            self.gateway.saves_in = bytes.div_ceil(CATALOG_IN_AN_INTERVAL);
+        }
+        self.gateway.saves_in -= 1;
+        if self.gateway.saves_in == 0 && !self.config.planted.is(Mutant::ForgetCut) {
+            self.snapshot_now(CATALOG_GROUP, out);
+        }
     }
 
     /// Writes a snapshot if one may be written: what is in memory is not what the log would bring back.

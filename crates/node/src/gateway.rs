@@ -119,6 +119,8 @@ pub(crate) struct Gateway {
     pub(crate) denied: VecDeque<acl::Refused>,
     /// The last entry of the catalog that was about users.
     pub(crate) users_changed: u64,
+    /// In how many intervals a snapshot of the catalog is written; 0 if none is planned.
+    pub(crate) saves_in: u64,
     /// Who keeps what it has read.
     pub(crate) tracked: tracking::Tracked,
     /// Who listens to channels.
@@ -337,6 +339,8 @@ pub(crate) struct Op {
     pub(crate) rebuffs: u8,
     /// When it is sent again before that.
     pub(crate) again: Option<Instant>,
+    /// It waits, and has asked a leader abroad whether it still does.
+    pub(crate) is_reminded: bool,
     /// Its group has it among those who wait for an element.
     pub(crate) waits: bool,
     /// When its group said first that it does not remember the answer.

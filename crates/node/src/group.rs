@@ -65,6 +65,8 @@ pub struct Group {
     pub(crate) noted: u64,
     /// Bytes of entries behind its last snapshot that its start has applied: the core knows nothing of them.
     pub redone: u64,
+    /// What its entries since the snapshot have cost beyond their length, in bytes of log that take a start as long.
+    pub(crate) effort: u64,
     /// Which records are still needed.
     pub(crate) kept: Kept,
     /// Bytes of entries that followed its last snapshot when that was done.
@@ -209,6 +211,14 @@ pub struct Asker {
 wire_struct!(Asker { node, life, number });
 
 impl Group {
+    /// Whether it has keys, and hears soon of what is written. A learner may have none yet, and does not miss a leader.
+    pub(crate) fn keeps_up(&self) -> bool {
+        let is_whole = !self.info.is_witness() && !self.is_quarantined() && self.staging.is_none();
+        is_whole
+            && self.raft.configuration().votes(self.info.replica)
+            && self.leader_node().is_some()
+    }
+
     /// A replica from its core and state.
     pub(crate) fn new(info: Replica, raft: Raft, machine: Machine, kept: Kept) -> Group {
         let applied_term = raft.mark().term;
@@ -235,6 +245,7 @@ impl Group {
             loose: 0,
             noted: 0,
             redone: 0,
+            effort: 0,
             kept,
             meanwhile: 0,
             carried: 0,

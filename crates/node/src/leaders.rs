@@ -252,6 +252,7 @@ impl Node {
     /// An interval is over: says how this node fares, and hands over what others should lead.
     pub(crate) fn place_leaders(&mut self, now: Now, out: &mut Effects<Node>) {
         self.place_leaders_on(now);
+        self.save_catalog(out);
         let holds = self.told_within() * HOLDS;
         self.leaders.peers.retain(|_, (at, _)| now.mono.since(*at) < holds);
         self.disks.forget_older(now, holds);

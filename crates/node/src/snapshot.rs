@@ -303,7 +303,7 @@ impl Node {
         let group = self.groups.get_mut(&id).expect("snapshotted groups exist");
         assert!(first >= group.kept.first, "a snapshot older than the one before");
         group.kept = Kept::new(first, logged);
-        (group.meanwhile, group.redone) = (group.raft.log_bytes(), 0);
+        (group.meanwhile, group.redone, group.effort) = (group.raft.log_bytes(), 0, 0);
         group.backed_up = group.backed_up.min(BackedUp::Asked);
         group.compared.is_unsaved = false;
         self.census.weigh(id, group);

@@ -107,6 +107,7 @@ impl Spool {
         };
         let needs = Needs { keys: vec![key(*last)], stretches: Vec::new() };
         self.asks.push(Ask::Load {
+            build: storage::Build::NOTHING,
             table: self.table,
             ticket: Ticket(next),
             needs,
@@ -124,9 +125,7 @@ impl Spool {
         let Answer::Loaded { mut entries, .. } = answer else { return None };
         let (to, next) = self.wanted.pop_front().expect("the engine answers what it was asked");
         let stored = entries.pop().and_then(|(_, it)| it).expect("asked for before it was removed");
-        let block =
-            wire::decode_all(&stored).expect("the engine checked that it is what was written");
-        Some((to, from(next, block)))
+        Some((to, from(next, stored.into_entry())))
     }
 
     /// Removes the blocks that end at `needless` or before; what the engine is to do, in this order.

@@ -416,8 +416,14 @@ impl Node {
         let Some(machine) = all.find(|machine| machine.serial() == Some(table.serial)) else {
             return; // Of a state that is gone.
         };
-        let ticket = machine.table_mut().expect("found by its table").answer(answer);
+        let db = machine.table_mut().expect("found by its table");
+        let before = db.in_memory();
+        let ticket = db.answer(answer);
+        let loaded = db.in_memory().saturating_sub(before);
         drop(all);
+        if ticket.is_some() && ticket == group.paused {
+            group.effort += loaded / crate::compaction::LOADED_A_BYTE;
+        }
         match ticket {
             Some(ticket) => self.loaded(now, id, ticket, out),
             None => self.apply(now, id, out), // It may have waited until something was written.

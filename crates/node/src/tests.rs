@@ -9,6 +9,7 @@ use stdx::{Duration, Instant, NodeId, Now, Planted, Prng, WallClock};
 use storage::{Answer, Engine, EngineConfig, Log, LogConfig};
 use wire::resp::Args;
 
+mod abroad;
 mod acl;
 mod alter;
 mod backup;

@@ -47,7 +47,7 @@ pub use checksum::{crc32c, crc32c_append};
 pub use disk::{Disk, DiskError, ReadAt};
 pub use log::{Damage, Flaw, Groups, Log, LogConfig, LogError, Recovery, Scrubbed, Space, Torn};
 pub use table::{
-    Answer, Ask, CachedTable, Cleared, Engine, EngineConfig, EngineError, Forgotten, Lookup,
-    MemoryTable, MissingTable, Needs, Scanned, Stretch, Table, TableId, Ticket, Warming, Weigh,
-    Window, hash_of, prefetch, prefetch_shared,
+    Answer, Ask, Build, CachedTable, Cleared, Engine, EngineConfig, EngineError, Forgotten, Lookup,
+    MemoryTable, MissingTable, Needs, Scanned, Stored, Stretch, Table, TableId, Ticket, Warming,
+    Weigh, Window, hash_of, prefetch, prefetch_shared,
 };

@@ -10,6 +10,7 @@ mod memory;
 mod missing;
 mod prefetch;
 mod shared;
+mod stored;
 
 pub use ask::{Answer, Ask, Needs, Stretch, TableId, Window};
 pub use cached::{CachedTable, Forgotten, Scanned};
@@ -19,6 +20,7 @@ pub use missing::MissingTable;
 pub use prefetch::{prefetch, prefetch_shared};
 
 use stdx::Bytes;
+pub use stored::{Build, Built, Stored};
 
 /// The hash whose order tables are iterated in: XXH3, 64 bits, no seed. Specified and stable, since cursors
 /// of SCAN are positions in it on every node, for ever.
@@ -27,7 +29,10 @@ pub fn hash_of(key: &[u8]) -> u64 {
 }
 
 /// What an entry counts for in [`Table::bytes`].
-pub trait Weigh {
+pub trait Weigh: 'static {
+    /// Which entries the engine decodes as it loads them.
+    const BUILD: Build = Build::NOTHING;
+
     /// About how many bytes it holds.
     fn weight(&self) -> usize;
 

@@ -5,7 +5,7 @@ use crate::{Context, Db, Unready, command_keys, execute, lookup, outline, read};
 use sim::SimDisk;
 use std::collections::VecDeque;
 use stdx::{Bytes, Edition, Planted, Prng};
-use storage::{Answer, Ask, Engine, EngineConfig, Lookup, Needs, TableId};
+use storage::{Answer, Ask, Engine, EngineConfig, Lookup, Needs, Stored, TableId};
 use wire::resp::Args;
 
 /// So little that nearly everything misses.
@@ -308,4 +308,27 @@ fn large_collections_grow_no_more_on_disk_nor_in_a_replay_of_its_log() {
         words[0] = "DEL";
         assert!(!is_refused(&words));
     }
+}
+
+/// On the node's thread a million members would cost every group there its leader.
+#[test]
+fn the_engine_builds_collections_that_take_long() {
+    let mut far = Far::new();
+    let members = (0..1_000).map(|n| format!(" {} m{n}", n % 7)).collect::<String>();
+    for line in [format!("ZADD many{members}"), "ZADD few 1 m".into()] {
+        execute(&mut far.db, at(1, 1), &args(&line));
+    }
+    let before = read(&far.db, at(1, 1), &args("ZRANGE many 0 -1")).unwrap();
+    for _ in 0..10 {
+        far.db.trim(0);
+        far.hear();
+    }
+    let keys = vec![b"few".to_vec(), b"many".to_vec()];
+    far.db.prepare(Needs { keys, stretches: Vec::new() }, 1, &mut Vec::new).unwrap_err();
+    let answer = far.engine.carry_out(far.db.take_asks().remove(0)).unwrap().unwrap();
+    let Answer::Loaded { entries, .. } = &answer else { panic!("{answer:?}") };
+    assert!(matches!(entries[..], [(_, Some(Stored::Encoded(_))), (_, Some(Stored::Built(_)))]));
+    far.db.answer(answer);
+    far.db.check();
+    assert_eq!(read(&far.db, at(1, 1), &args("ZRANGE many 0 -1")).unwrap(), before);
 }

@@ -21,6 +21,11 @@ impl Encoded {
         matches!(entry, [_, _, 2..=6, _, LARGE, ..])
     }
 
+    /// Whether these bytes of an entry take more than a few microseconds to decode.
+    pub(crate) fn takes_long(entry: &[u8]) -> bool {
+        matches!(entry, [_, _, 2..=6, ..]) && entry.len() > 256
+    }
+
     /// Of such an entry, as the table wrote it.
     pub(crate) fn new(bytes: Vec<u8>) -> Encoded {
         let mut from = Reader::new(&bytes[HEAD..]);

@@ -179,6 +179,15 @@ fn dict<const W: usize>(form: u8, from: &mut Reader<'_>) -> Result<Dict<W>, Wire
     if dict.is_sound() { Ok(dict) } else { Err(WireError::Invalid("collection with a key twice")) }
 }
 
+fn sorted(form: u8, from: &mut Reader<'_>) -> Result<SortedSet, WireError> {
+    let mut set = SortedSet::default();
+    if form != LARGE {
+        return strings(from, |element| set.push(element)).map(|()| set);
+    }
+    strings(from, |element| set.push_unnamed(element))?;
+    if set.name_all() { Ok(set) } else { Err(WireError::Invalid("collection with a key twice")) }
+}
+
 impl Value {
     /// The type alone: elements are passed over, not taken in.
     pub(crate) fn decode_outline(from: &mut Reader<'_>) -> Result<Value, WireError> {
@@ -219,14 +228,7 @@ impl Wire for Value {
             (3, SMALL | LARGE | INTEGERS) => {
                 Collection::Set(Set { members: dict(form, from)?, mixed: form != INTEGERS })
             }
-            (4, SMALL | LARGE) => {
-                let mut set = SortedSet::default();
-                if form == LARGE {
-                    set.grow();
-                }
-                strings(from, |element| set.push(element))?;
-                Collection::SortedSet(set)
-            }
+            (4, SMALL | LARGE) => Collection::SortedSet(sorted(form, from)?),
             (5, LARGE) => {
                 let mut list = List::default();
                 strings(from, |[element]| {

@@ -196,18 +196,38 @@ impl SortedSet {
     }
 
     /// Adds an element as it is kept, behind all others; false if it does not belong there, or is there already.
-    pub(crate) fn push(&mut self, [member, score]: [&[u8]; 2]) -> bool {
+    pub(crate) fn push(&mut self, element @ [member, score]: [&[u8]; 2]) -> bool {
+        let fits = self.belongs_last(element) && self.score(member).is_none();
+        if fits {
+            self.set(member, number(score));
+        }
+        fits
+    }
+
+    /// The same for one of many, which are given their places by name together: [`SortedSet::name_all`] must follow.
+    pub(crate) fn push_unnamed(&mut self, element: [&[u8]; 2]) -> bool {
+        assert!(self.by_member.is_none(), "a member without a place");
+        let fits = self.belongs_last(element);
+        if fits {
+            self.by_score.push(&element);
+        }
+        fits
+    }
+
+    /// False if a member is there twice.
+    pub(crate) fn name_all(&mut self) -> bool {
+        self.grow();
+        let names = || self.by_member.iter().flat_map(|tree| tree.iter(0)).map(|[name, _]| name);
+        names().zip(names().skip(1)).all(|(one, next)| one != next)
+    }
+
+    fn belongs_last(&self, [member, score]: [&[u8]; 2]) -> bool {
         let Ok(bytes) = <[u8; 8]>::try_from(score) else { return false };
         let number = number(&bytes);
-        if number.is_nan() || self::bytes(number) != bytes || self.score(member).is_some() {
-            return false;
-        }
         let last = self.len().checked_sub(1).map(|last| self.by_score.get(last));
-        if last.is_some_and(|last| [last[1], last[0]] > [score, member]) {
-            return false;
-        }
-        self.set(member, number);
-        true
+        !number.is_nan()
+            && self::bytes(number) == bytes
+            && last.is_none_or(|last| [last[1], last[0]] < [score, member])
     }
 
     /// Asserts that it is what it says.

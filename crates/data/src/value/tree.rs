@@ -3,7 +3,8 @@
 //!
 //! Nodes are shared and copied when written (Driscoll et al. 1989): a clone costs nothing, whatever it holds, and
 //! a write to a tree that was cloned copies the few nodes above one element. That is how a snapshot reads a value of
-//! a million fields while commands change it.
+//! a million fields while commands change it. Their counts are atomic since the engine of tables on disk builds trees
+//! on its own thread; no two threads ever share one.
 //!
 //! What is found by key is kept in the order of an unkeyed hash of the key, then of the key: the order that cursors
 //! of SCAN are positions in.
@@ -14,7 +15,7 @@ mod search;
 pub(crate) use scrap::Scrap;
 
 use super::run::{Element, Run, cost};
-use alloc::rc::Rc;
+use alloc::sync::Arc;
 use storage::hash_of;
 
 /// A leaf with more elements or bytes is split.
@@ -103,7 +104,7 @@ pub(crate) struct Child<const W: usize> {
     place: u64,
     /// How many elements are below.
     len: usize,
-    node: Rc<Node<W>>,
+    node: Arc<Node<W>>,
 }
 
 #[derive(Clone, Debug)]
@@ -160,7 +161,7 @@ impl<const W: usize> Child<W> {
             Node::Leaf(run) => run.len(),
             Node::Inner(children) => children.iter().map(|child| child.len).sum(),
         };
-        Child { place: node.place(order), len, node: Rc::new(node) }
+        Child { place: node.place(order), len, node: Arc::new(node) }
     }
 
     /// The child that holds element `at` of `len`, and how many stand before it; at the seam of two, the first.
@@ -187,7 +188,7 @@ impl<const W: usize> Child<W> {
         element: &Element<'_, W>,
         end: End,
     ) -> Option<Child<W>> {
-        let node = Rc::make_mut(&mut self.node);
+        let node = Arc::make_mut(&mut self.node);
         match node {
             Node::Leaf(run) => run.insert(at, element),
             Node::Inner(children) => {
@@ -225,7 +226,7 @@ impl<const W: usize> Child<W> {
         to: usize,
         each: &mut impl FnMut(Element<'_, W>),
     ) {
-        let node = Rc::make_mut(&mut self.node);
+        let node = Arc::make_mut(&mut self.node);
         match node {
             Node::Leaf(run) => run.remove(from, to, each),
             Node::Inner(children) => {
@@ -264,7 +265,7 @@ impl<const W: usize> Child<W> {
             }
             let right = children.remove(i + 1);
             children[i].len += right.len;
-            match (Rc::make_mut(&mut children[i].node), &*right.node) {
+            match (Arc::make_mut(&mut children[i].node), &*right.node) {
                 (Node::Leaf(left), Node::Leaf(right)) => left.append(right),
                 (Node::Inner(left), Node::Inner(right)) => left.extend(right.iter().cloned()),
                 _ => unreachable!("all leaves are at one depth"),
@@ -375,7 +376,7 @@ impl<const W: usize> Tree<W> {
         let (order, weight) = (self.order, &mut self.weight);
         let (mut child, mut at) = (&mut self.root, at);
         loop {
-            match Rc::make_mut(&mut child.node) {
+            match Arc::make_mut(&mut child.node) {
                 Node::Leaf(run) => {
                     let is_crowded =
                         run.len() > 1 && run.bytes_len() + cost(element) > 2 * LEAF_BYTES;

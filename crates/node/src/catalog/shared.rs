@@ -45,6 +45,12 @@ impl Catalog {
         Some(&self.shared).filter(|shared| !shared.is_empty())
     }
 
+    /// How many bytes users and libraries take in a snapshot; it encodes them to tell.
+    pub(crate) fn shared_bytes(&self) -> usize {
+        let users = self.users().map(|(name, user)| name.len() + wire::encode(user).len());
+        users.chain(self.libraries().values().map(|library| wire::encode(library).len())).sum()
+    }
+
     /// What a snapshot had of it.
     pub(crate) fn set_shared(&mut self, shared: Shared) {
         self.shared = shared;

@@ -118,7 +118,7 @@ impl Gateway {
     ) -> Option<(Op, Outcome)> {
         if outcome == Outcome::Waits {
             let op = self.ops.get_mut(&number)?;
-            (op.waits, op.tried) = (true, Some(now.mono));
+            (op.waits, op.is_reminded, op.tried) = (true, false, Some(now.mono));
             self.writes.close(op.group, number);
             return None;
         }

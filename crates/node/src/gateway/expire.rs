@@ -276,9 +276,21 @@ impl Node {
                     Some(nodes) => {
                         format!("no quorum: keyspace {name} is damaged (nodes: {nodes})")
                     }
-                    None => format!("no quorum: keyspace {name} has no member that answers"),
+                    None => format!("no quorum: keyspace {name} {}", self.lack_abroad(now, group)),
                 },
             },
+        }
+    }
+
+    /// What a node without a replica can say of a group that does not answer.
+    fn lack_abroad(&self, now: Now, group: GroupId) -> String {
+        let voters = self.catalog().partition(group).map_or(&[][..], |it| it.serving());
+        let up = voters.iter().filter(|(_, node)| self.answers(now, *node)).count();
+        let (of, needs) = (voters.len(), protocol::quorum::majority(voters.len()));
+        match up {
+            0 => "has no member that answers".into(),
+            _ if up < needs => format!("has {up} of {of}, needs {needs}"),
+            _ => format!("has no leader that answers this node ({up} of {of} are up)"),
         }
     }
 }

@@ -1,7 +1,8 @@
 //! FUNCTION, and FCALL: libraries of functions are the catalog's, so that every node knows them, also after a restart.
 //! FCALL becomes a script that has its library (`data::script`): groups know nothing of libraries.
 //!
-//! A node that has not heard yet of a new version calls the one before. A function that it does not know it asks for.
+//! A node that has not heard yet of a new version calls the one before. It asks for a function that it does not know,
+//! and for any when it has just started.
 
 use super::What;
 use super::pump::Known;
@@ -26,6 +27,12 @@ impl Node {
         name.starts_with("fcall") && self.library_of(args.get(1)).is_none()
     }
 
+    /// Whether the newest catalog is to be asked for before a command is taken.
+    pub(super) fn doubts_function(&self, now: Now, name: &str, args: &Args) -> bool {
+        let is_about_one = || name.starts_with("fcall") || name == "function";
+        self.lacks_function(name, args) || self.awaits_news(now) && is_about_one()
+    }
+
     /// FCALL as a script with the text of its library; as it is, if there is none.
     pub(super) fn with_library(&self, (spec, args): Known) -> Known {
         let name = if spec.name == "fcall_ro" { "eval_ro" } else { "eval" };
@@ -33,21 +40,6 @@ impl Node {
         let Some(script) = script else { return (spec, args) };
         let words = [name.as_bytes(), &script].into_iter().chain(args.iter().skip(2));
         (data::lookup(name.as_bytes()).expect("it is in the table"), words.collect())
-    }
-
-    /// A function that is not known here: the newest catalog may know it.
-    pub(super) fn find_function(
-        &mut self,
-        now: Now,
-        id: ConnId,
-        args: Args,
-        out: &mut Effects<Node>,
-    ) -> Result<(), Reply> {
-        if core::mem::take(&mut self.conn(id).fresh) {
-            return Err(data::script::no_function());
-        }
-        self.refresh(now, id, args, out);
-        Ok(())
     }
 
     /// FUNCTION and its subcommands.
@@ -164,7 +156,7 @@ impl Node {
         const MOST: usize = 16 << 20;
         let mut then = self.catalog().clone();
         then.change(change.clone());
-        if weight(&then) > MOST.max(weight(self.catalog()))
+        if then.shared_bytes() > MOST.max(self.catalog().shared_bytes())
             || wire::encode(&change).len() > 2 * MOST
         {
             return Err(Reply::err(format!(
@@ -176,12 +168,6 @@ impl Node {
         self.send_parts(now, id, true, vec![(CATALOG_GROUP, Vec::new(), operation)], out);
         Ok(())
     }
-}
-
-/// The bytes of all users and libraries.
-fn weight(catalog: &crate::Catalog) -> usize {
-    let users = catalog.users().map(|(name, user)| name.len() + wire::encode(user).len());
-    users.chain(catalog.libraries().values().map(|library| wire::encode(library).len())).sum()
 }
 
 const HELP: [&str; 22] = [

@@ -193,7 +193,10 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        if !self.conn(id).fresh && self.may_miss_a_keyspace(id) {
+        let conn = &self.gateway.conns[&id];
+        let mut queued = conn.multi.iter().flat_map(|multi| &multi.commands);
+        let is_doubtful = queued.any(|(spec, args)| self.doubts_function(now, spec.name, args));
+        if !conn.fresh && (is_doubtful || self.may_miss_a_keyspace(id)) {
             self.refresh(now, id, args, out);
             return Ok(());
         }

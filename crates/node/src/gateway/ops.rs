@@ -21,7 +21,7 @@ const ASK_AGAIN: Duration = Duration::from_secs(2);
 impl Op {
     /// How long it goes without an answer before it is sent again.
     fn patience(&self) -> Duration {
-        if self.waits { ASK_AGAIN } else { RETRY }
+        if self.waits && !self.is_reminded { ASK_AGAIN } else { RETRY }
     }
 }
 
@@ -89,6 +89,7 @@ impl Node {
             waits,
             rebuffs: 0,
             again: None,
+            is_reminded: false,
             forgotten: None,
         };
         self.gateway.ops.insert(number, op);
@@ -156,7 +157,8 @@ impl Node {
         let here = op.here
             && op.tried.is_none()
             && self.clocks.off.is_none() // Expiry is judged by it.
-            && !group.info.is_witness()
+            && group.keeps_up()
+            && !self.census.behind.contains_key(&id)
             && group.leader_node().is_some_and(|node| self.alive.understands(node));
         if leading || here {
             let term = group.raft.term();
@@ -212,6 +214,11 @@ impl Node {
         let op = &self.gateway.ops[&number];
         let id = op.group;
         let Some(partition) = self.catalog().partition(id) else { return };
+        let is_new = op.write && !op.sent && matches!(op.owner, Owner::Conn(..));
+        let is_led = self.hints.get(&id).is_some_and(|node| !self.is_down(*node));
+        if is_new && !is_led && partition.is_lost_without(|node| self.is_down(node)) {
+            return; // As beside a replica without a leader: if its time runs out, it is known not to be done.
+        }
         let me = self.identity.node; // Its replica, if it has one, does not know who leads.
         let members = partition.members.iter().map(|(_, node)| *node).filter(|node| *node != me);
         let mut members: Vec<NodeId> = members.collect();
@@ -320,9 +327,8 @@ impl Node {
                 op.rebuffs = 0;
                 // One that may wait is answered from the state, by a leader that sleeps on.
                 let (id, wakes) = (op.group, !matches!(op.operation, Operation::Wait { .. }));
-                let asked = op.asked;
                 if !self.follows(id) {
-                    self.unhint(id, asked); // Silence: try another member.
+                    self.take_silence(number);
                 } else if wakes {
                     self.doubt_leader(now, id, out);
                 }
@@ -334,6 +340,16 @@ impl Node {
         let soon = self.timers.get(Timer::Retry).filter(|at| *at == now.mono + SOON);
         let again = self.gateway.ops.values().filter_map(|op| op.again).filter(|at| *at > now.mono);
         self.timers.set(Timer::Retry, soon.or(again.chain(next).min()));
+    }
+
+    /// Who was asked has said nothing, so another member is tried. To one who waits nothing is said until it asks.
+    fn take_silence(&mut self, number: u64) {
+        let Some(op) = self.gateway.ops.get_mut(&number) else { return };
+        op.is_reminded = op.waits && !op.is_reminded;
+        let (group, asked) = (op.group, op.asked);
+        if !op.is_reminded {
+            self.unhint(group, asked);
+        }
     }
 
     /// The planted bug: what was sent once goes to the keyspace's next partition now.

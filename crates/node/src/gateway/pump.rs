@@ -226,8 +226,12 @@ impl Node {
         if spec.name.starts_with("evalsha") && self.gateway.scripts.find(args.get(1)).is_none() {
             return Err(data::script::unknown());
         }
+        if self.doubts_function(now, spec.name, &args) && !self.conn(id).fresh {
+            self.refresh(now, id, args, out);
+            return Ok(());
+        }
         if self.lacks_function(spec.name, &args) {
-            return self.find_function(now, id, args, out);
+            return Err(data::script::no_function());
         }
         match spec.run {
             Run::Gateway => self.local(now, id, (spec, args), out),

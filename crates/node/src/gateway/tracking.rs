@@ -277,12 +277,9 @@ impl Node {
         // Only what a replica here will hear of.
         let is_behind = tracked.is_behind;
         let follows = |id: &GroupId| {
-            let full = self.groups.get(id).filter(|group| !group.info.is_witness());
-            let full = full.filter(|group| !group.is_quarantined() && group.staging.is_none());
-            let full = full.filter(|_| !self.census.behind.contains_key(id));
-            // A learner does not miss its leader.
-            let voter = full.filter(|group| group.raft.configuration().votes(group.info.replica));
-            !is_behind && voter.is_some_and(|group| group.leader_node().is_some())
+            !is_behind
+                && !self.census.behind.contains_key(id)
+                && self.groups.get(id).is_some_and(|group| group.keeps_up())
         };
         for read in tracking.asked.iter().filter(|(group, _)| follows(group)) {
             tracking.keys.insert(tracked.note(read.clone(), id));

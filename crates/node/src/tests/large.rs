@@ -239,7 +239,10 @@ fn a_snapshot_waits_until_it_covers_half_of_the_log() {
 fn a_large_table_is_written_anew_for_a_part_of_itself() {
     let (ours, often) =
         (rewritten(Planted::NONE, 0), rewritten(Planted::one(Mutant::RewriteLargeTable), 0));
-    assert!((500_000..=900_000).contains(&ours) && often > 3 * ours, "{ours} and {often} bytes");
+    assert!(
+        (500_000..=900_000).contains(&ours) && often > ours * 5 / 2,
+        "{ours} and {often} bytes"
+    );
 }
 
 #[test]

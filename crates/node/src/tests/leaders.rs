@@ -435,7 +435,7 @@ fn who_resigns_hands_over_all_at_once_and_is_missed_by_nobody() {
 }
 
 /// Of four nodes the first leads `k0`, which takes two minutes to be copied; the last has no replica of it.
-fn slowly_copied(bug: Planted, level: u16) -> (Cluster, GroupId) {
+pub(super) fn slowly_copied(bug: Planted, level: u16) -> (Cluster, GroupId) {
     let slowly = move |it| Config {
         level,
         transfer_rate: 100,

@@ -249,18 +249,26 @@ fn a_crash_right_after_the_first_start_is_no_harm() {
     assert_eq!((founding.nodes.len(), nodes.len()), (3, 4));
 }
 
+impl Trio {
+    /// Its entries take several steps then, and it is not saved for a quarter of a minute.
+    pub(super) fn swell_the_catalog(&mut self) {
+        for name in ["a", "b", "c"] {
+            let text =
+                format!("#!lua name={name}\nredis.register_function('{name}', function() end)");
+            let text = format!("{text} -- {}", "x".repeat(270_000));
+            let load = ["FUNCTION", "LOAD", &text].into_iter().collect();
+            assert_eq!(self.run_all(0, ConnId(1), vec![load]), format!("$1 {name}"));
+        }
+    }
+}
+
 /// Five nodes start at once. Two have joined after so much was logged that the leader is some steps without them: how
 /// often it changes the members, until all five vote.
 fn changes_after_a_start(planted: Planted) -> usize {
     let founder = |n| Config { planted, chunk_bytes: 1 << 20, ..config(n) };
     let mut trio = Trio::with(256 << 10, founder);
     trio.turns(2_000);
-    for name in ["a", "b", "c"] {
-        let text = format!("#!lua name={name}\nredis.register_function('{name}', function() end)");
-        let text = format!("{text} -- {}", "x".repeat(270_000));
-        let load = ["FUNCTION", "LOAD", &text].into_iter().collect();
-        assert_eq!(trio.run_all(0, ConnId(1), vec![load]), format!("$1 {name}"));
-    }
+    trio.swell_the_catalog();
     (0..2).for_each(|_| trio.join(0));
     trio.turns(5_000);
     let changes = |trio: &Trio| {

@@ -38,7 +38,12 @@ pub(super) fn flip(mut disk: SimDisk, bytes: &[u8]) -> SimDisk {
 
 impl Trio {
     fn with_x(contract: &str, nodes: &str) -> Trio {
+        Trio::with_x_after(|_| (), contract, nodes)
+    }
+
+    fn with_x_after(first: fn(&mut Trio), contract: &str, nodes: &str) -> Trio {
         let mut trio = Trio::with(256 << 10, |n| by_hand(small(1 << 20)(n)));
+        first(&mut trio);
         assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE x REPLICATION {contract}")]), "+OK");
         trio.run(0, 1, &[&format!("KEYSPACE MOVE x TO {nodes}")]); // Unless it is there.
         trio.turns(3_000);
@@ -153,7 +158,7 @@ fn rot_creation(disk: SimDisk, config: LogConfig) -> SimDisk {
 #[test]
 fn so_does_one_of_which_only_the_damage_tells() {
     for planted in [Planted::NONE, Planted::one(Mutant::ReleaseUnclaimedDamage)] {
-        let mut trio = Trio::with_x("raft N=3", "1,2,3");
+        let mut trio = Trio::with_x_after(Trio::swell_the_catalog, "raft N=3", "1,2,3");
         trio.loses = |it| matches!(it, crate::Content::Raft { group: 0, to: NodeId(3), .. });
         trio.restart_third(planted, rot_creation);
         assert_eq!(trio.lost(), []);
@@ -238,6 +243,7 @@ fn sound_replicas_are_given_up_by_one_record_and_raise_no_alarm() {
     let mut cluster = Cluster::new(3, planted(Planted::NONE));
     cluster.pass(2_000);
     cluster.run(0, "KEYSPACE CREATE x PARTITIONS 32");
+    cluster.pass(2_000); // Damage beside the catalog's snapshot would keep the node from starting.
     (0..100).for_each(|key| cluster.run(0, &format!("SET x:{key} rotten")));
     for _ in 0..3 {
         cluster.pass(1_000);
@@ -253,7 +259,7 @@ fn sound_replicas_are_given_up_by_one_record_and_raise_no_alarm() {
     cluster.pass(10_000);
     assert!(cluster.core(0).catalog().get("x").is_none());
     let written = cluster.core(0).logged - before;
-    assert!(written < 8_000 + 4 * 4_096, "{written} bytes, with what four notes count for");
+    assert!(written < 20_000 + 4 * 4_096, "{written} bytes, with four notes and the catalog");
     let alarm =
         |it: &(usize, Output)| matches!(it, (0, Output::Event(crate::Event::Damaged { .. })));
     assert!(!cluster.told.iter().any(alarm));

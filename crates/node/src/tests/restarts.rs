@@ -159,3 +159,65 @@ fn a_witness_is_ready_once_its_log_has_what_it_missed() {
     cluster.stop(witness);
     cluster.start_until_ready(witness);
 }
+
+#[test]
+fn a_node_that_starts_without_the_catalogs_majority_knows_its_keyspaces() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE own REPLICATION raft N=1");
+    cluster.run(0, "KEYSPACE MOVE own TO 1");
+    cluster.comes_to_rest();
+    cluster.does("SET own:a 1");
+    cluster.pass(2_000);
+    (0..3).for_each(|n| cluster.crash(n));
+    cluster.start(0);
+    assert_eq!(cluster.says("GET own:a"), "$1 1");
+}
+
+#[test]
+fn a_node_that_starts_calls_no_function_that_was_replaced_meanwhile() {
+    let load = |version: u64| -> Args {
+        let text = format!(
+            "#!lua name=lib\nredis.register_function('f', function() return {version} end)"
+        );
+        ["FUNCTION", "LOAD", "REPLACE", &text].iter().collect()
+    };
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.call(0, &load(1));
+    for (version, lines) in (2..).zip([&["FCALL f 0"][..], &["MULTI", "FCALL f 0", "EXEC"]]) {
+        cluster.pass(3_000);
+        cluster.stop(2);
+        cluster.call(0, &load(version));
+        cluster.start(2);
+        cluster.heard[2].clear();
+        cluster.ask_all(2, lines);
+        cluster.pass(3_000);
+        assert!(cluster.heard[2].ends_with(&format!(":{version}\r\n")), "{}", cluster.heard[2]);
+    }
+}
+
+/// Each start would do them again.
+#[test]
+fn short_entries_that_cost_much_are_followed_by_a_snapshot() {
+    let work = ["EVAL", "for i = 1, 1e6 do end return redis.call('incr', KEYS[1])", "1", "n"];
+    for (has_to_load, command) in [(false, &work[..]), (true, &["SETBIT", "long", "1", "1"])] {
+        let mut cluster = Cluster::new(3, move |n| {
+            let config = planted(Planted::NONE)(n);
+            Config {
+                snapshot_bytes: 256 << 10,
+                ..if has_to_load { on_disk(config) } else { config }
+            }
+        });
+        cluster.pass(3_000);
+        cluster.run(0, "SETBIT long 4000000 1");
+        cluster.pass(3_000);
+        let mark = |it: &Cluster| it.core(0).groups[&DEFAULT_GROUP].raft.mark().index;
+        let before = mark(&cluster);
+        for _ in 0..20 {
+            cluster.call(0, &command.iter().collect());
+            cluster.pass(100);
+        }
+        assert!(mark(&cluster) > before, "{command:?}");
+    }
+}

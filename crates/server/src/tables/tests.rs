@@ -62,7 +62,13 @@ fn write(keys: u16, fill: u8) -> Ask {
 
 fn load(key: u16) -> Ask {
     let needs = Needs { keys: vec![key.to_be_bytes().to_vec()], stretches: Vec::new() };
-    Ask::Load { table: TABLE, ticket: Ticket(key.into()), needs, ahead: Vec::new() }
+    Ask::Load {
+        table: TABLE,
+        ticket: Ticket(key.into()),
+        needs,
+        ahead: Vec::new(),
+        build: storage::Build::NOTHING,
+    }
 }
 
 /// Of 500 keys, and taken to be cold.

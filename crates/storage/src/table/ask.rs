@@ -3,6 +3,7 @@
 //! bytes.
 
 use super::Ticket;
+use super::stored::{Build, Stored};
 
 /// Names a table for as long as its node lives; an engine holds many, and none of an earlier life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -60,6 +61,8 @@ pub enum Ask {
         needs: Needs,
         /// Keys that will be needed next, as far as the answer stays small.
         ahead: Vec<Vec<u8>>,
+        /// Makes entries of their bytes.
+        build: Build,
     },
     /// Puts entries and removes keys, all or nothing. Answered by [`Answer::Written`].
     Write {
@@ -108,8 +111,8 @@ pub struct Window {
     pub asked: Stretch,
     /// Hashes from here on were not looked at; `None` if there are none.
     pub to: Option<u64>,
-    /// Keys and encoded entries or outlines, in order of hash and key.
-    pub keys: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Keys and entries or outlines, in order of hash and key.
+    pub keys: Vec<(Vec<u8>, Stored)>,
 }
 
 /// From the engine.
@@ -121,8 +124,8 @@ pub enum Answer {
         table: TableId,
         /// As asked.
         ticket: Ticket,
-        /// What stands under each key, encoded.
-        entries: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+        /// What stands under each key.
+        entries: Vec<(Vec<u8>, Option<Stored>)>,
         /// Each stretch.
         windows: Vec<Window>,
     },

@@ -21,7 +21,7 @@ use super::ask::{Answer, Ask, TableId};
 use super::{Lookup, Ticket, Weigh, hash_of};
 use loading::Loads;
 use reading::Reading;
-use scan::Seen;
+use scan::Sights;
 use slots::Slots;
 use std::collections::VecDeque;
 use stdx::{Bytes, Mutant, Planted};
@@ -110,7 +110,7 @@ pub struct CachedTable<E> {
     names: u64,
     loads: Loads,
     /// What was loaded by position, for the step that it was loaded for.
-    seen: Vec<Seen<E>>,
+    seen: Sights<E>,
     reading: Option<Reading>,
     /// The last key of a snapshot that is being loaded.
     filled: Option<(u64, Bytes)>,
@@ -121,10 +121,6 @@ pub struct CachedTable<E> {
 
 fn cost<E: Weigh>(key: usize, entry: Option<&E>) -> u64 {
     (key + entry.map_or(0, Weigh::weight)) as u64 + OVERHEAD
-}
-
-fn decoded<E: Wire>(bytes: &[u8]) -> E {
-    wire::decode_all(bytes).expect("the engine checked that it is what was written")
 }
 
 impl<E: Clone + Weigh + Wire> CachedTable<E> {
@@ -146,7 +142,7 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             ring: VecDeque::new(),
             names: 0,
             loads: Loads::default(),
-            seen: Vec::new(),
+            seen: Sights::default(),
             reading: None,
             filled: None,
             asks: Vec::new(),

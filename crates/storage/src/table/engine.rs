@@ -15,6 +15,7 @@ pub use warming::Warming;
 use super::ask::{Answer, Ask, Needs, Stretch, TableId, Window};
 use super::hash_of;
 use super::shared::Shared;
+use super::stored::{Build, Stored};
 use crate::{Disk, DiskError};
 use core::fmt;
 use core::ops::DerefMut;
@@ -61,13 +62,15 @@ impl<E: Into<redb::Error>> From<E> for EngineError {
     }
 }
 
+type Outline = fn(&[u8]) -> Option<Vec<u8>>;
+
 /// What an engine is told.
 #[derive(Clone, Copy, Debug)]
 pub struct EngineConfig {
     /// How many bytes of each table's pages redb may keep in memory.
     pub page_bytes: usize,
     /// Makes an encoded entry small: without its value, so an outline is its own. `None` if it cannot be read.
-    pub outline: fn(&[u8]) -> Option<Vec<u8>>,
+    pub outline: Outline,
     /// The bug a test plants, if any.
     pub planted: Planted,
 }
@@ -122,8 +125,8 @@ impl<D: Disk + Send + 'static> Engine<D> {
     /// Does what is asked. After an error the engine is used no more.
     pub fn carry_out(&mut self, ask: Ask) -> Result<Option<Answer>, EngineError> {
         match ask {
-            Ask::Load { table, ticket, needs, ahead } => {
-                let (entries, windows) = self.load(table, needs, ahead)?;
+            Ask::Load { table, ticket, needs, ahead, build } => {
+                let (entries, windows) = self.load(table, (needs, ahead), build)?;
                 return Ok(Some(Answer::Loaded { table, ticket, entries, windows }));
             }
             Ask::Write { table, batch, entries } => {
@@ -176,9 +179,9 @@ impl<D: Disk + Send + 'static> Engine<D> {
     fn load(
         &mut self,
         table: TableId,
-        needs: Needs,
-        ahead: Vec<Vec<u8>>,
-    ) -> Result<(Vec<(Vec<u8>, Option<Vec<u8>>)>, Vec<Window>), EngineError> {
+        (needs, ahead): (Needs, Vec<Vec<u8>>),
+        build: Build,
+    ) -> Result<(Vec<(Vec<u8>, Option<Stored>)>, Vec<Window>), EngineError> {
         let outline = self.config.outline;
         let held = &self.held(table)?.store;
         let entries = held.entries()?;
@@ -190,11 +193,11 @@ impl<D: Disk + Send + 'static> Engine<D> {
             }
             let stored = entries.get(place(hash_of(&key), &key).as_slice())?;
             bytes += stored.as_ref().map_or(0, |it| it.value().len());
-            found.push((key, stored.map(Found::into_vec)));
+            found.push((key, stored.map(Found::into_vec).map(build.0)));
         }
         let mut windows = Vec::with_capacity(needs.stretches.len());
         for stretch in &needs.stretches {
-            windows.push(window(&entries, &held.file, *stretch, outline)?);
+            windows.push(window(&entries, &held.file, *stretch, (outline, build))?);
         }
         Ok((found, windows))
     }
@@ -258,7 +261,7 @@ fn window(
     entries: &Entries<'_>,
     file: &str,
     asked: Stretch,
-    outline: fn(&[u8]) -> Option<Vec<u8>>,
+    (outline, build): (Outline, Build),
 ) -> Result<Window, EngineError> {
     let (mut keys, mut last, mut bytes) = (Vec::new(), asked.from, 0);
     let from = asked.from.to_be_bytes();
@@ -278,7 +281,7 @@ fn window(
             None => outline(value.value()).ok_or_else(unreadable)?,
         };
         bytes += key.len() + shown.len();
-        keys.push((key.to_vec(), shown));
+        keys.push((key.to_vec(), build.0(shown)));
     }
     Ok(Window { asked, to: None, keys })
 }

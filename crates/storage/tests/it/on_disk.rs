@@ -398,6 +398,7 @@ fn a_damaged_file_is_never_served() {
         engine.disk().write_at(&file, at as u64, &flipped).unwrap();
         let load = || {
             engine.carry_out(Ask::Load {
+                build: storage::Build::NOTHING,
                 table: ID,
                 ticket: storage::Ticket(1),
                 needs: needs.clone(),
@@ -406,7 +407,9 @@ fn a_damaged_file_is_never_served() {
         };
         match catch_unwind(AssertUnwindSafe(load)) {
             Ok(Ok(Some(Answer::Loaded { entries, .. }))) => {
-                let wrong = entries.iter().find(|(key, found)| found.as_ref() != Some(&entry(key)));
+                let wrong = entries
+                    .iter()
+                    .find(|(key, found)| *found != Some(storage::Stored::Encoded(entry(key))));
                 assert_eq!(wrong, None, "seed {seed}: byte {at} flipped");
                 served += 1;
             }

@@ -65,7 +65,10 @@ impl Pair {
                 (None, _) => panic!("something is loaded"),
             };
             if let Answer::Loaded { entries, .. } = &answer {
-                self.loaded += entries.iter().flat_map(|it| &it.1).map(Vec::len).sum::<usize>();
+                let len = |it: &storage::Stored| {
+                    wire::encode(&it.clone().into_entry::<data::Entry>()).len()
+                };
+                self.loaded += entries.iter().flat_map(|it| &it.1).map(len).sum::<usize>();
             }
             db.answer(answer);
         }

@@ -4,9 +4,9 @@
 //! Invariant: a load *pins* all keys of its operation until it is answered. A pinned key is in memory and stays there,
 //! or comes with a load that has left. So nobody asks for it again, and one answer brings all keys together.
 
-use super::{CachedTable, OVERHEAD, Seen, Slot, State, cost, decoded};
+use super::{CachedTable, OVERHEAD, Slot, State, cost};
 use crate::table::ask::{Ask, Needs, Stretch, Window};
-use crate::table::{Ticket, Weigh, hash_of};
+use crate::table::{Stored, Ticket, Weigh, hash_of};
 use core::cmp::Reverse;
 use std::collections::BTreeMap;
 use stdx::{Bytes, Mutant};
@@ -14,8 +14,10 @@ use wire::Wire;
 
 /// So many keys more than a scan needs are loaded, and an eighth: some may be removed.
 const SPARE: usize = 16;
-/// So many keys may be loaded ahead however small the cache is: the step of their answer can use them.
-const LEAST_AHEAD: usize = 32;
+/// So many keys may be loaded ahead however small the cache is: the step of their answer can use them. Not long ones,
+/// of which a step takes on one, and forgets the others.
+const LEAST_AHEAD: u64 = 32;
+const LEAST_BYTES_AHEAD: u64 = 256 << 10;
 /// To load so many keys in vain is quicker than to wait until the engine has heard of their removal.
 const FEW_REMOVALS: usize = 4096;
 
@@ -65,27 +67,28 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
         if there {
             return Ok(());
         }
-        let table = self.id;
+        let (table, build) = (self.id, E::BUILD);
         let (pinned, mut keys) = self.pin(&needs.keys);
         let is_held = self.widen(&mut stretches);
         if is_held && !keys.is_empty() {
             // Others count on their being on the way.
             let needs = Needs { keys: core::mem::take(&mut keys), stretches: Vec::new() };
             let ticket = self.open(Vec::new());
-            self.asks.push(Ask::Load { table, ticket, needs, ahead: Vec::new() });
+            self.asks.push(Ask::Load { table, ticket, needs, ahead: Vec::new(), build });
         }
         let (ticket, needs, mut ahead) = (self.open(pinned), Needs { keys, stretches }, ahead());
         ahead.retain(|key| self.lacks(key));
         ahead.truncate(self.room_ahead());
         let place = if is_held { self.queue.end() } else { 0 };
-        self.ask_at(place, Ask::Load { table, ticket, needs, ahead });
+        self.ask_at(place, Ask::Load { table, ticket, needs, ahead, build });
         Err(ticket)
     }
 
     /// So many keys of the usual weight take half of what writers leave (`is_behind`): more might not stay until used.
     fn room_ahead(&self) -> usize {
         let usual = OVERHEAD + self.bytes / (self.len as u64).max(1);
-        usize::try_from(self.limit / 8 / usual).unwrap_or(usize::MAX).max(LEAST_AHEAD)
+        let least = LEAST_AHEAD.min(LEAST_BYTES_AHEAD / usual);
+        usize::try_from(least.max(self.limit / 8 / usual)).unwrap_or(usize::MAX)
     }
 
     fn open(&mut self, pinned: Vec<Bytes>) -> Ticket {
@@ -142,25 +145,25 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
     pub(super) fn loaded(
         &mut self,
         ticket: Ticket,
-        entries: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+        entries: Vec<(Vec<u8>, Option<Stored>)>,
         windows: Vec<Window>,
     ) {
         let Some(pinned) = self.loads.open.remove(&ticket) else {
             return; // Asked for before the table was cleared.
         };
-        entries.into_iter().for_each(|(key, entry)| self.bring(&key, entry.as_deref()));
-        self.seen.extend(windows.into_iter().map(Seen::of));
+        entries.into_iter().for_each(|(key, entry)| self.bring(&key, entry));
+        windows.into_iter().for_each(|window| self.seen.add(window));
         pinned.into_iter().for_each(|key| self.unpin(key));
     }
 
     /// A loaded key; what is in memory goes before it (`cached`).
-    fn bring(&mut self, key: &[u8], encoded: Option<&[u8]>) {
+    fn bring(&mut self, key: &[u8], stored: Option<Stored>) {
         let hash = hash_of(key);
         let stale = self.planted.is(Mutant::LoadBeforeOverwrite);
         if self.slots.slot(hash, key).is_some() && !stale {
             return;
         }
-        let entry = encoded.map(decoded::<E>);
+        let entry = stored.map(Stored::into_entry::<E>);
         let place = self.name();
         self.costs.clean += cost(key.len(), entry.as_ref());
         let slot = Slot { entry, state: State::Clean, used: true, place };

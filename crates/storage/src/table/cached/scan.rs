@@ -1,8 +1,9 @@
 //! Keys by position: what was loaded of a stretch, under what is in memory.
 
-use super::{CachedTable, decoded};
+use super::CachedTable;
 use crate::table::ask::{Stretch, Window};
 use crate::table::{Weigh, hash_of};
+use std::collections::BTreeMap;
 use stdx::Mutant;
 use wire::Wire;
 
@@ -25,11 +26,51 @@ pub(super) struct Seen<E> {
     keys: Vec<(u64, Vec<u8>, E)>,
 }
 
-impl<E: Wire> Seen<E> {
-    pub(super) fn of(window: Window) -> Seen<E> {
-        let Window { asked, to, keys } = window;
-        let keys = keys.into_iter().map(|(key, entry)| (hash_of(&key), key, decoded(&entry)));
-        Seen { asked, to, keys: keys.collect() }
+/// The stretches of one step, of which a transaction may have many thousands.
+#[derive(Clone, Debug)]
+pub(super) struct Sights<E> {
+    /// By where they begin.
+    all: BTreeMap<u64, Vec<Seen<E>>>,
+    /// Those that lie in no other, of outlines and with values: the later one begins, the further it reaches.
+    outermost: [BTreeMap<u64, usize>; 2],
+}
+
+impl<E> Default for Sights<E> {
+    fn default() -> Sights<E> {
+        Sights { all: BTreeMap::new(), outermost: Default::default() }
+    }
+}
+
+impl<E: Clone + Weigh + Wire> Sights<E> {
+    pub(super) fn add(&mut self, Window { asked, to, keys }: Window) {
+        let keys = keys.into_iter().map(|(key, entry)| (hash_of(&key), key, entry.into_entry()));
+        let new = Seen { asked, to, keys: keys.collect() };
+        let (from, has_values) = (asked.from, asked.values.is_some());
+        if self.furthest(from, has_values).is_none_or(|it| it.reach() < new.reach()) {
+            let outermost = &mut self.outermost[usize::from(has_values)];
+            while let Some((at, nth)) = outermost.range(from..).next()
+                && self.all[at][*nth].reach() <= new.reach()
+            {
+                let within = *at;
+                outermost.remove(&within);
+            }
+            outermost.insert(from, self.all.get(&from).map_or(0, Vec::len));
+        }
+        self.all.entry(from).or_default().push(new);
+    }
+
+    pub(super) fn clear(&mut self) {
+        *self = Sights::default();
+    }
+
+    fn beginning_at(&self, hash: u64) -> &[Seen<E>] {
+        self.all.get(&hash).map_or(&[], Vec::as_slice)
+    }
+
+    /// Of those that cover a hash. Of another, all keys may be before it.
+    fn furthest(&self, hash: u64, has_values: bool) -> Option<&Seen<E>> {
+        let (from, nth) = self.outermost[usize::from(has_values)].range(..=hash).next_back()?;
+        Some(&self.all[from][*nth]).filter(|it| it.to.is_none_or(|to| hash < to))
     }
 }
 
@@ -38,8 +79,8 @@ impl<E> Seen<E> {
         &self.keys[self.keys.partition_point(|(at, ..)| *at < hash)..]
     }
 
-    fn covers(&self, hash: u64) -> bool {
-        self.asked.from <= hash && self.to.is_none_or(|to| hash < to)
+    fn reach(&self) -> (bool, Option<u64>) {
+        (self.to.is_none(), self.to)
     }
 }
 
@@ -52,14 +93,13 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             Some(_) if self.planted.is(Mutant::CountRemoved) => seen.asked.count >= stretch.count,
             Some(_) => self.still_shows(seen, count),
         };
-        self.seen.iter().any(|seen| {
-            (seen.asked.from, seen.asked.values) == (stretch.from, stretch.values) && suffices(seen)
-        })
+        let mut begun = self.seen.beginning_at(stretch.from).iter();
+        begun.any(|seen| seen.asked.values == stretch.values && suffices(seen))
     }
 
     /// Whether one of them was loaded for this step, and is too short.
     pub(super) fn has_tried(&self, stretches: &[Stretch]) -> bool {
-        let was_loaded = |it: &&Stretch| self.seen.iter().any(|seen| seen.asked.from == it.from);
+        let was_loaded = |it: &&Stretch| !self.seen.beginning_at(it.from).is_empty();
         stretches.iter().filter(was_loaded).any(|it| !self.has_seen(*it))
     }
 
@@ -78,23 +118,16 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
 
     /// Visits every key of the lowest hash that is at least `from`. Entries may be outlines.
     pub fn scan(&self, from: u64, each: &mut dyn FnMut(&[u8], &E)) -> Scanned {
-        self.scan_of(from, |asked| asked.values.is_none(), each)
+        self.scan_of(from, false, each)
     }
 
     /// As [`CachedTable::scan`], within stretches that were loaded with their values.
     pub fn scan_values(&self, from: u64, each: &mut dyn FnMut(&[u8], &E)) -> Scanned {
-        self.scan_of(from, |asked| asked.values.is_some(), each)
+        self.scan_of(from, true, each)
     }
 
-    fn scan_of(
-        &self,
-        from: u64,
-        fits: fn(Stretch) -> bool,
-        each: &mut dyn FnMut(&[u8], &E),
-    ) -> Scanned {
-        let seen = self.seen.iter().filter(|seen| fits(seen.asked) && seen.covers(from));
-        // Of another that it lies in, all keys may be before it.
-        let seen = seen.max_by_key(|seen| (seen.to.is_none(), seen.to));
+    fn scan_of(&self, from: u64, has_values: bool, each: &mut dyn FnMut(&[u8], &E)) -> Scanned {
+        let seen = self.seen.furthest(from, has_values);
         if seen.is_none() && !self.pristine {
             return Scanned::Unknown;
         }

@@ -108,8 +108,9 @@ fn one_answer_brings_all_keys_together_whoever_has_asked_for_them() {
 
 #[test]
 fn what_is_loaded_ahead_is_bounded_in_bytes_and_what_is_needed_is_not() {
-    for (needed, loaded) in [(1, 7), (10, 10)] {
+    for (cache, needed, loaded) in [(1 << 30, 1, 7), (1 << 30, 10, 10), (1 << 20, 1, 1)] {
         let mut rig = Rig::cold(Planted::NONE, 20, LARGE);
+        rig.table.trim(cache);
         rig.table.want(&named(0..needed), &mut || named(0..20).keys).unwrap_err();
         assert_eq!(rig.coming(), loaded);
     }

@@ -87,9 +87,17 @@ fn load(engine: &mut Engine<Counted>, keys: Range<u32>, bytes: usize) -> usize {
     spent(engine);
     let keys = keys.map(|key| key.to_be_bytes().to_vec()).collect();
     let needs = Needs { keys, stretches: Vec::new() };
-    let load = Ask::Load { table: ID, ticket: Ticket(1), needs, ahead: Vec::new() };
+    let load = Ask::Load {
+        table: ID,
+        ticket: Ticket(1),
+        needs,
+        ahead: Vec::new(),
+        build: storage::Build::NOTHING,
+    };
     let Ok(Some(Answer::Loaded { entries, .. })) = engine.carry_out(load) else { panic!() };
-    assert!(entries.iter().all(|(_, entry)| *entry == Some(vec![7; bytes])));
+    assert!(
+        entries.iter().all(|(_, entry)| *entry == Some(storage::Stored::Encoded(vec![7; bytes])))
+    );
     spent(engine).0
 }
 
@@ -158,9 +166,22 @@ fn a_scan_reads_no_large_values_and_shows_the_newest_outlines() {
         engine.carry_out(Ask::Write { table: ID, batch: 1, entries }).unwrap();
         spent(&engine);
         let needs = Needs { keys: Vec::new(), stretches: vec![Stretch::outlines(0, 20)] };
-        let load = Ask::Load { table: ID, ticket: Ticket(1), needs, ahead: Vec::new() };
+        let load = Ask::Load {
+            table: ID,
+            ticket: Ticket(1),
+            needs,
+            ahead: Vec::new(),
+            build: storage::Build::NOTHING,
+        };
         let Ok(Some(Answer::Loaded { windows, .. })) = engine.carry_out(load) else { panic!() };
-        assert_eq!(windows[0].keys.iter().filter(|(_, shown)| *shown == [fill]).count(), 20);
+        assert_eq!(
+            windows[0]
+                .keys
+                .iter()
+                .filter(|(_, shown)| *shown == storage::Stored::Encoded(vec![fill]))
+                .count(),
+            20
+        );
         assert!(spent(&engine).0 < 200, "of {bytes} bytes");
     }
 }

@@ -8,13 +8,25 @@ fn keys(range: Range<u32>) -> Vec<Vec<u8>> {
 
 fn by_name(needed: Range<u32>, ahead: Range<u32>) -> Ask {
     let needs = Needs { keys: keys(needed), stretches: Vec::new() };
-    Ask::Load { table: ID, ticket: Ticket(1), needs, ahead: keys(ahead) }
+    Ask::Load {
+        table: ID,
+        ticket: Ticket(1),
+        needs,
+        ahead: keys(ahead),
+        build: storage::Build::NOTHING,
+    }
 }
 
 fn by_position(count: usize, values: Option<usize>) -> Ask {
     let needs =
         Needs { keys: Vec::new(), stretches: vec![Stretch { from: 1 << 63, count, values }] };
-    Ask::Load { table: ID, ticket: Ticket(1), needs, ahead: Vec::new() }
+    Ask::Load {
+        table: ID,
+        ticket: Ticket(1),
+        needs,
+        ahead: Vec::new(),
+        build: storage::Build::NOTHING,
+    }
 }
 
 fn overwrite(range: Range<u32>, bytes: usize) -> Ask {

@@ -1,0 +1,51 @@
+//! Clients of a node that has no replica of their keyspace, or none that is of use yet.
+
+use super::leaders::{Cluster, slowly_copied};
+use super::*;
+
+/// `k0` is on the first three of four nodes, and led by the first.
+fn four() -> Cluster {
+    slowly_copied(Planted::NONE, crate::LEVEL).0
+}
+
+#[test]
+fn a_replica_that_is_being_filled_leaves_reads_to_the_leader() {
+    let mut cluster = four();
+    cluster.ask(0, "KEYSPACE MOVE k0 TO 1 2 4");
+    cluster.pass(2_000);
+    assert_eq!(cluster.says_at(3, "READONLY"), "+OK");
+    let began = cluster.now();
+    assert_eq!(cluster.says_at(3, "STRLEN k0:1"), ":100");
+    assert!(cluster.now() - began < 20, "{} ms", cluster.now() - began);
+}
+
+#[test]
+fn a_write_to_replicas_that_are_known_to_be_dead_is_known_not_to_be_done() {
+    let mut cluster = four();
+    cluster.run(3, "GET k0:a");
+    cluster.crash(0);
+    cluster.crash(1);
+    cluster.pass(6_000);
+    let said = cluster.says_at(3, "SET k0:a 1");
+    assert_eq!(said, "-CLUSTERDOWN no quorum: keyspace k0 has 1 of 3, needs 2");
+    cluster.ask(3, "SET k0:a 2");
+    cluster.pass(500);
+    cluster.heard[3].clear();
+    cluster.start(1);
+    cluster.pass(4_000);
+    assert_eq!(cluster.heard[3], "+OK\r\n", "it is sent once there is a majority");
+}
+
+#[test]
+fn who_waits_does_not_make_its_node_forget_the_leader() {
+    let (mut cluster, group) = slowly_copied(Planted::NONE, crate::LEVEL);
+    cluster.run(3, "GET k0:a");
+    cluster.ask(3, "BLPOP k0:list 0");
+    for _ in 0..7_000 {
+        cluster.pass(1);
+        assert_eq!(cluster.core(3).hints.get(&group), Some(&NodeId(1)));
+    }
+    cluster.crash(0);
+    cluster.pass(4_000);
+    assert_ne!(cluster.core(3).hints.get(&group), Some(&NodeId(1)));
+}
