@@ -146,6 +146,7 @@ pub fn execute(db: &mut Db, cx: Context, args: &Args) -> Reply {
                 keys(spec, args).for_each(|key| writer.purge(args.get(key)));
             }
             let reply = run(&mut writer, args).unwrap_or_else(|error| error);
+            db.remains.keep_up_with(args.bytes_len());
             if let Some(heard) = &mut db.heard {
                 heard.name(spec, args);
             }

@@ -240,6 +240,13 @@ impl Remains {
         _ = (0..3 * value.len()).all(|_| self.free_one());
     }
 
+    /// A command of so many bytes may have made a value grow: more than that is given back, so that writers cannot
+    /// outrun the steps. A leaf has some hundred bytes at least.
+    #[inline]
+    pub(crate) fn keep_up_with(&mut self, bytes: usize) {
+        _ = (0..bytes / 64).all(|_| self.free_one());
+    }
+
     /// Frees a node; false if there is none.
     pub(crate) fn free_one(&mut self) -> bool {
         self.ones.free() || self.twos.free()

@@ -53,7 +53,9 @@ impl Node {
         self.sweep.unstage(group.take_overtaken());
         let excused = if planted.is(Mutant::HogView) { 0 } else { group.meanwhile };
         let log = group.raft.log_bytes().saturating_sub(excused) as u64;
-        let outweighs = log + group.redone + group.effort > least.max(part);
+        // The next backup goes on from the log, as far as that reaches.
+        let effort = if group.backed_up == BackedUp::Never { group.effort } else { 0 };
+        let outweighs = log + group.redone + effort > least.max(part);
         // So much may have been there when the transfer began.
         let before = if planted.is(Mutant::TransferPaysForLog) { 0 } else { part };
         let is_overdue = log > before + in_all;
@@ -266,7 +268,7 @@ impl Node {
     /// catalog, it routes by its snapshot, and calls the functions of that.
     pub(crate) fn save_catalog(&mut self, out: &mut Effects<Node>) {
         let Some(catalog) = self.groups.get(&CATALOG_GROUP) else { return };
-        if catalog.machine.applied() <= catalog.raft.mark().index {
+        if catalog.machine.applied() <= catalog.raft.mark().index || self.halted(CATALOG_GROUP) {
             return;
         }
         if self.gateway.saves_in == 0 {

@@ -122,7 +122,9 @@ impl Node {
             self.note_losses(now, out);
         }
         self.drop_stray_tables(out);
-        if !self.foreseen.is_empty() {
+        let has_snapshot =
+            self.groups.get(&CATALOG_GROUP).is_some_and(|it| it.machine.applied() > 0);
+        if has_snapshot || !self.foreseen.is_empty() {
             self.catalog_changed(now, out); // No entry need follow its snapshot.
         }
     }

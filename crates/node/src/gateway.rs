@@ -7,6 +7,7 @@
 //! | file | what |
 //! | --- | --- |
 //! | `pump` | takes queued commands and turns them into local answers or requests |
+//! | `early` | what waits for the catalog when a node has just started |
 //! | `batch`, `deal` | which of them travel together; batches side by side, for clients that allow it |
 //! | `route` | which group serves a command |
 //! | `spread` | one command over several groups, each key by itself |
@@ -46,6 +47,7 @@ mod cluster;
 mod config;
 mod deal;
 mod declare;
+mod early;
 mod expire;
 mod explain;
 mod fan_out;

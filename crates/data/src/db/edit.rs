@@ -80,10 +80,13 @@ impl Db {
         if self.table_id().is_some() {
             // The copy shares all that is not changed.
             if let Some(mut entry) = self.get(key).cloned() {
+                let old = entry.value.is_large().then(|| entry.value.clone());
                 let written = write(&mut entry);
                 gone = entry.value.is_gone();
                 if written && !gone {
                     self.insert(key, entry);
+                    let new = self.table.peek(key).map(|new| &new.value);
+                    old.into_iter().for_each(|old| self.remains.supersede(old, new));
                 }
             }
         } else {

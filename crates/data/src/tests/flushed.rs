@@ -94,3 +94,23 @@ fn what_a_savepoint_has_copied_goes_at_once_and_what_was_deleted_in_steps() {
     db.release();
     assert!(pieces(db.take_remains()) > 500);
 }
+
+/// With one list of 4 MB that was deleted and filled again and again, a node grew by 50 MB a second.
+#[test]
+fn what_was_deleted_goes_as_fast_as_values_grow() {
+    let (mut db, push) = (Db::default(), format!("RPUSH l{}", format!(" {:01000}", 0).repeat(100)));
+    for _ in 0..5 {
+        run(&mut db, "DEL l");
+        (0..40).for_each(|_| run(&mut db, &push));
+    }
+    assert_eq!(pieces(db.take_remains()), 0);
+}
+
+#[test]
+fn what_a_change_on_disk_has_copied_goes_at_once() {
+    let mut db = Db::on_disk(1 << 20, TableId { group: 1, serial: 1 }, Default::default());
+    (0..60_000).for_each(|i| run(&mut db, &format!("HSET h f{i} v")));
+    let fields: String = (0..2_000).map(|i| format!(" f{i} w")).collect();
+    run(&mut db, &format!("HSET h{fields}"));
+    assert_eq!(pieces(db.take_remains()), 0);
+}

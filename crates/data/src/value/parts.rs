@@ -4,6 +4,7 @@
 
 use super::dict::Dict;
 use super::run::Element;
+use super::tree::Tree;
 use super::{Collection, Hash, List, Set, SortedSet, Stream, Value};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -30,9 +31,9 @@ impl Collection {
         match self {
             Collection::Hash(hash) => keyed(&hash.0, from, max_bytes, out),
             Collection::Set(set) => keyed(&set.members, from, max_bytes, out),
-            Collection::SortedSet(set) => elements(set.elements(from), max_bytes, out),
-            Collection::List(list) => elements(list.iter(from).map(|one| [one]), max_bytes, out),
-            Collection::Stream(stream) => elements(stream.records(from), max_bytes, out),
+            Collection::SortedSet(set) => part_of(&set.by_score, from, max_bytes, out),
+            Collection::List(list) => part_of(&list.tree, from, max_bytes, out),
+            Collection::Stream(stream) => part_of(&stream.records, from, max_bytes, out),
         }
     }
 }
@@ -127,8 +128,23 @@ fn keyed<const W: usize>(
             run.encode(out);
             run.len()
         }
-        _ => elements(dict.iter(from), max_bytes, out),
+        Dict::Small(_) => elements(dict.iter(from), max_bytes, out),
+        Dict::Large(tree) => part_of(tree, from, max_bytes, out),
     }
+}
+
+/// As [`elements`]. A table on disk writes values whole, in one step: then leaf by leaf.
+fn part_of<const W: usize>(
+    tree: &Tree<W>,
+    from: usize,
+    max_bytes: usize,
+    out: &mut Vec<u8>,
+) -> usize {
+    if from > 0 || tree.bytes_len() > max_bytes {
+        return elements(tree.iter(from), max_bytes, out);
+    }
+    tree.encode(out);
+    tree.len()
 }
 
 /// Writes the count and the elements; answers the count.

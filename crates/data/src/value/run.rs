@@ -55,6 +55,11 @@ impl<const W: usize> Run<W> {
         self.bytes.len()
     }
 
+    /// Each string behind its length.
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// From the first to the last.
     pub(crate) fn iter(&self) -> Elements<'_, W> {
         Elements { rest: &self.bytes }

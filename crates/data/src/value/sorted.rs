@@ -39,6 +39,24 @@ impl Default for SortedSet {
 }
 
 impl SortedSet {
+    /// What [`SortedSet::set`] would make of members that all differ, in a third of the time.
+    pub(crate) fn of_distinct<'a>(members: impl IntoIterator<Item = (&'a [u8], f64)>) -> SortedSet {
+        let placed = |(member, score): (&'a [u8], f64)| {
+            assert!(!score.is_nan(), "a score is a number");
+            (u64::from_be_bytes(bytes(score)), member)
+        };
+        let mut members: Vec<_> = members.into_iter().map(placed).collect();
+        members.sort_unstable();
+        let mut set = SortedSet::default();
+        for (score, member) in &members {
+            set.by_score.push(&[member, &score.to_be_bytes()]);
+        }
+        if members.len() > FEW || members.into_iter().any(|(_, member)| member.len() > LONGEST) {
+            set.grow();
+        }
+        set
+    }
+
     /// How many members there are.
     pub fn len(&self) -> usize {
         self.by_score.len()
@@ -196,12 +214,18 @@ impl SortedSet {
     }
 
     /// Adds an element as it is kept, behind all others; false if it does not belong there, or is there already.
-    pub(crate) fn push(&mut self, element @ [member, score]: [&[u8]; 2]) -> bool {
-        let fits = self.belongs_last(element) && self.score(member).is_none();
-        if fits {
-            self.set(member, number(score));
+    pub(crate) fn push(&mut self, element @ [member, _]: [&[u8]; 2]) -> bool {
+        let (by_name, before) = self.find(member);
+        if before.is_some() || !self.belongs_last(element) {
+            return false;
         }
-        fits
+        self.by_score.push(&element);
+        match &mut self.by_member {
+            Some(tree) => tree.insert(by_name, &element),
+            None if self.by_score.len() > FEW || member.len() > LONGEST => self.grow(),
+            None => {}
+        }
+        true
     }
 
     /// The same for one of many, which are given their places by name together: [`SortedSet::name_all`] must follow.
@@ -247,3 +271,6 @@ impl SortedSet {
         u64::from_be_bytes(score.try_into().expect("a score has eight bytes"))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -17,6 +17,7 @@ pub(crate) use scrap::Scrap;
 use super::run::{Element, Run, cost};
 use alloc::sync::Arc;
 use storage::hash_of;
+use wire::Wire;
 
 /// A leaf with more elements or bytes is split.
 const LEAF: usize = 64;
@@ -411,6 +412,17 @@ impl<const W: usize> Tree<W> {
             Some(run.iter().skip(skipped))
         });
         leaves.flatten()
+    }
+
+    /// The count and all elements, as a collection is written: leaves have them in that form.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        self.len().encode(out);
+        let mut next = 0;
+        while next < self.len() {
+            let (run, _) = self.root.leaf(next);
+            out.extend_from_slice(run.bytes());
+            next += run.len();
+        }
     }
 
     /// The elements before `at`, backwards.

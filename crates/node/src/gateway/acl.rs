@@ -228,20 +228,6 @@ impl Node {
         }
     }
 
-    /// Whether a command has to wait since this node has just joined, and takes `default` for the only user.
-    pub(super) fn awaits_users(&self, spec: &Spec, args: &Args) -> bool {
-        let is_other = |at| args.try_get(at).is_some_and(|name| name != DEFAULT.as_bytes());
-        let names_user = || match spec.name {
-            "auth" => args.len() == 3 && is_other(1),
-            "hello" => (2..args.len()).any(|at| args.is(at, "auth") && is_other(at + 1)),
-            _ => false,
-        };
-        self.catalog().register().next() <= self.identity.node.0
-            && self.identity.life == 1
-            && (spec.group != Group::Connection || names_user())
-            && !matches!(spec.name, "info" | "multi" | "discard")
-    }
-
     /// Sees to it that a snapshot of the catalog has the users as they are. A node that starts knows no more until a
     /// majority is there, and lets clients in all the same.
     pub(crate) fn save_users(&mut self, out: &mut Effects<Node>) {

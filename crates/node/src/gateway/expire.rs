@@ -130,6 +130,7 @@ impl Node {
         if self.config.planted.is(Mutant::ExpireSilently) {
             return;
         }
+        let Some(busy) = self.go_on_uninformed(id, busy) else { return };
         if matches!(busy.what, What::Refresh)
             && busy.commands.iter().all(shows)
             && !self.conn(id).closing
@@ -168,6 +169,9 @@ impl Node {
         match (what, between) {
             (What::Epoch { .. }, Some(name)) => {
                 format!("keys of keyspace {name} are still on their way to another partition")
+            }
+            (What::Refresh, _) if self.awaits_news(now) => {
+                "this node has just started, and asks the catalog what it has missed".into()
             }
             // A declaration asks others for keys that it would hide: one of them keeps it waiting.
             (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),

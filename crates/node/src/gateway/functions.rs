@@ -1,8 +1,7 @@
 //! FUNCTION, and FCALL: libraries of functions are the catalog's, so that every node knows them, also after a restart.
 //! FCALL becomes a script that has its library (`data::script`): groups know nothing of libraries.
 //!
-//! A node that has not heard yet of a new version calls the one before. It asks for a function that it does not know,
-//! and for any when it has just started.
+//! A node that has not heard yet of a new version calls the one before. A function that it does not know it asks for.
 
 use super::What;
 use super::pump::Known;
@@ -27,12 +26,6 @@ impl Node {
         name.starts_with("fcall") && self.library_of(args.get(1)).is_none()
     }
 
-    /// Whether the newest catalog is to be asked for before a command is taken.
-    pub(super) fn doubts_function(&self, now: Now, name: &str, args: &Args) -> bool {
-        let is_about_one = || name.starts_with("fcall") || name == "function";
-        self.lacks_function(name, args) || self.awaits_news(now) && is_about_one()
-    }
-
     /// FCALL as a script with the text of its library; as it is, if there is none.
     pub(super) fn with_library(&self, (spec, args): Known) -> Known {
         let name = if spec.name == "fcall_ro" { "eval_ro" } else { "eval" };
@@ -40,6 +33,21 @@ impl Node {
         let Some(script) = script else { return (spec, args) };
         let words = [name.as_bytes(), &script].into_iter().chain(args.iter().skip(2));
         (data::lookup(name.as_bytes()).expect("it is in the table"), words.collect())
+    }
+
+    /// A function that is not known here: the newest catalog may know it.
+    pub(super) fn find_function(
+        &mut self,
+        now: Now,
+        id: ConnId,
+        args: Args,
+        out: &mut Effects<Node>,
+    ) -> Result<(), Reply> {
+        if core::mem::take(&mut self.conn(id).fresh) {
+            return Err(data::script::no_function());
+        }
+        self.refresh(now, id, args, out);
+        Ok(())
     }
 
     /// FUNCTION and its subcommands.

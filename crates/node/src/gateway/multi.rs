@@ -195,7 +195,7 @@ impl Node {
     ) -> Result<(), Reply> {
         let conn = &self.gateway.conns[&id];
         let mut queued = conn.multi.iter().flat_map(|multi| &multi.commands);
-        let is_doubtful = queued.any(|(spec, args)| self.doubts_function(now, spec.name, args));
+        let is_doubtful = queued.any(|(spec, args)| self.lacks_function(spec.name, args));
         if !conn.fresh && (is_doubtful || self.may_miss_a_keyspace(id)) {
             self.refresh(now, id, args, out);
             return Ok(());

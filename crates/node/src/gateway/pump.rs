@@ -7,6 +7,7 @@ use super::tracking::{Tracking, keys_in};
 use super::{Busy, Conn, Gateway, Owner, Part, What};
 use crate::api::{ConnId, Output};
 use crate::catalog::CATALOG_GROUP;
+use crate::contract::keyspace_of;
 use crate::evidence::Evidence;
 use crate::level::Early;
 use crate::message::GroupId;
@@ -202,10 +203,7 @@ impl Node {
         if !conn.authenticated && !matches!(spec.name, "auth" | "hello" | "quit" | "reset") {
             return Err(Reply::err("NOAUTH Authentication required."));
         }
-        if self.awaits_users(spec, &args) {
-            self.wait_for_catalog(now, id, vec![args]);
-            return Ok(());
-        }
+        let Some(args) = self.once_informed(now, id, (spec, args), out) else { return Ok(()) };
         if self.catalog().has_users() {
             self.permit(now, id, spec, &args)?;
         }
@@ -226,12 +224,8 @@ impl Node {
         if spec.name.starts_with("evalsha") && self.gateway.scripts.find(args.get(1)).is_none() {
             return Err(data::script::unknown());
         }
-        if self.doubts_function(now, spec.name, &args) && !self.conn(id).fresh {
-            self.refresh(now, id, args, out);
-            return Ok(());
-        }
         if self.lacks_function(spec.name, &args) {
-            return Err(data::script::no_function());
+            return self.find_function(now, id, args, out);
         }
         match spec.run {
             Run::Gateway => self.local(now, id, (spec, args), out),
@@ -324,8 +318,14 @@ impl Node {
         (spec, args): Known,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        // Who waits does so in the state of a group.
-        if matches!(spec.run, Run::Write(_)) || data::may_wait(spec, &args) {
+        let is_elsewhere =
+            |key| keyspace_of(key).is_some_and(|it| self.catalog().get(it).is_some());
+        // Who waits does so in the state of a group, and only that tells a script what it may touch.
+        if matches!(spec.run, Run::Write(_))
+            || data::may_wait(spec, &args)
+            || spec.group == data::Group::Scripting
+            || !spec.is_etcd() && data::command_keys(&args).any(is_elsewhere)
+        {
             self.declare(now, id, (name, None), vec![args], out);
             return Ok(());
         }

@@ -177,6 +177,7 @@ fn plan(catalog: &Catalog, selected: &str, spec: &Spec, args: &Args) -> Result<R
     }
     match (places.len(), undeclared) {
         (0, Some(route)) => Ok(route),
+        (_, Some(route)) if spreads(spec).is_some() => Ok(route),
         (_, None) => Ok(gathered(catalog, spec, places)),
         _ => Err(cross(catalog, places.keys().copied())),
     }

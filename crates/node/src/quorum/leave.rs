@@ -22,8 +22,7 @@ impl Node {
         self.quorums.wary_until = now.mono + ELECTIONS * self.config.election.1;
     }
 
-    /// Whether requests over quorums wait, and calls of functions: their keyspace may have been dropped while this node
-    /// was down, or their library replaced.
+    /// Whether requests wait: their keyspace may have been dropped while this node was down (and see `gateway::early`).
     pub(crate) fn awaits_news(&self, now: Now) -> bool {
         now.mono < self.quorums.wary_until && self.census.behind.contains_key(&CATALOG_GROUP)
     }

@@ -122,7 +122,7 @@ pub(crate) struct Quorums {
     pub(crate) members: BTreeMap<GroupId, Box<Member>>,
     pub(crate) unlisted: Unlisted,
     /// Until when at most requests wait for the catalog after a start (`leave`).
-    wary_until: Instant,
+    pub(crate) wary_until: Instant,
     /// What this node drives, by keyspace.
     handing: BTreeMap<String, handover::Handing>,
     /// What the catalog said last of where keys have gone, and since which index.

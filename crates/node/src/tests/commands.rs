@@ -166,3 +166,11 @@ fn a_subcommand_of_streams_that_lacks_arguments_aborts_its_transaction() {
         assert!(said.contains("-EXECABORT") && said.ends_with(":1"), "{said}");
     }
 }
+
+#[test]
+fn a_database_that_nobody_has_written_answers_as_any_other() {
+    let mut trio = Trio::after(&["KEYSPACE CREATE ks", "SET ks:1 v"]);
+    assert_eq!(trio.run(0, 1, &["SELECT 5", "MGET a ks:1"]), "+OK *2 $-1 $1 v");
+    let said = trio.run(0, 1, &["SELECT 6", "EVAL_RO return(redis.call('get','ks:1')) 0"]);
+    assert!(said.contains("CROSSSLOT"), "{said}");
+}

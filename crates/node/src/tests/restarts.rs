@@ -185,7 +185,8 @@ fn a_node_that_starts_calls_no_function_that_was_replaced_meanwhile() {
     let mut cluster = Cluster::new(3, planted(Planted::NONE));
     cluster.pass(3_000);
     cluster.call(0, &load(1));
-    for (version, lines) in (2..).zip([&["FCALL f 0"][..], &["MULTI", "FCALL f 0", "EXEC"]]) {
+    let asked = [&["FCALL f 0"][..], &["MULTI", "FCALL f 0", "EXEC"], &["SET a 1", "FCALL f 1 a"]];
+    for (version, lines) in (2..).zip(asked) {
         cluster.pass(3_000);
         cluster.stop(2);
         cluster.call(0, &load(version));
@@ -195,6 +196,9 @@ fn a_node_that_starts_calls_no_function_that_was_replaced_meanwhile() {
         cluster.pass(3_000);
         assert!(cluster.heard[2].ends_with(&format!(":{version}\r\n")), "{}", cluster.heard[2]);
     }
+    (0..3).for_each(|n| cluster.crash(n));
+    cluster.start(0);
+    assert!(cluster.says("FUNCTION LIST").contains("lib"), "alone, it goes by what it knows");
 }
 
 /// Each start would do them again.
@@ -219,5 +223,33 @@ fn short_entries_that_cost_much_are_followed_by_a_snapshot() {
             cluster.pass(100);
         }
         assert!(mark(&cluster) > before, "{command:?}");
+    }
+}
+
+/// No entry follows its snapshot. Pipelines were taken command by command until the next.
+#[test]
+fn a_follower_that_starts_acts_on_the_catalog_of_its_snapshot() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE q CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2");
+    cluster.pass(3_000);
+    let follower = (cluster.leaders()[&crate::CATALOG_GROUP] + 1) % 3;
+    cluster.crash(follower);
+    cluster.start_until_ready(follower);
+    assert!(cluster.core(follower).quorums.unlisted.is_empty());
+}
+
+#[test]
+fn a_node_that_starts_lets_in_who_may_come_by_now() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    for (old, new) in [("a", "b"), ("b", "c")] {
+        cluster.does(&format!("ACL SETUSER u on resetpass >{old} ~* +@all"));
+        cluster.pass(1_000);
+        cluster.stop(2);
+        cluster.does(&format!("ACL SETUSER u resetpass >{new}"));
+        cluster.start(2);
+        let (tried, said) = if old == "a" { (old, "-WRONGPASS") } else { (new, "+OK") };
+        assert!(cluster.says_at(2, &format!("AUTH u {tried}")).starts_with(said), "{tried}");
     }
 }

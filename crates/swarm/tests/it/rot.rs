@@ -54,6 +54,6 @@ fn planted_bugs_of_vacating_are_found() {
     for mutant in [Mutant::VacateAtOnce, Mutant::VacateInSilence] {
         let options = |seed| Options { planted: Planted::one(mutant), ..Options::misreads(seed) };
         let finds = |seed| !run_seed(seed, options(seed)).verdict.is_ok();
-        recorded::seed("misreads", mutant, 0..240, finds);
+        recorded::seed("misreads", mutant, 0..600, finds);
     }
 }

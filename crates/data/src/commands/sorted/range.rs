@@ -202,10 +202,8 @@ pub(super) fn zrevrangebylex(db: &View<'_>, args: &Args) -> Result<Reply, Reply>
 
 pub(super) fn zrangestore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let query = Query::parse(db.view().edition(), args, 3, None)?;
-    let mut result = SortedSet::default();
-    if let Some(set) = db.collection(args.get(2))? {
-        query.members(set).into_iter().for_each(|(member, score)| _ = result.set(member, score));
-    }
+    let source = db.collection(args.get(2))?;
+    let result = SortedSet::of_distinct(source.into_iter().flat_map(|set| query.members(set)));
     Ok(store(db, args.get(1), result))
 }
 

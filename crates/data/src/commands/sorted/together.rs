@@ -8,6 +8,8 @@ use crate::entry::{Entry, wrong_type};
 use crate::value::{Collection, SortedSet, Value};
 use crate::view::{View, Writer};
 use crate::work::Work;
+use std::collections::BTreeMap;
+use storage::hash_of;
 use wire::resp::{Args, Reply};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,15 +160,15 @@ impl Query {
         Ok(Query { what, keys, aggregate, with_scores, limit })
     }
 
-    fn result<'a>(
+    /// Each once, in no order.
+    fn members<'a>(
         &self,
         args: &Args,
         look: impl Fn(&[u8]) -> Option<&'a Entry>,
         work: &Work,
-    ) -> Result<SortedSet, Reply> {
+    ) -> Result<Vec<(&'a [u8], f64)>, Reply> {
         let inputs = self.keys.iter().map(|(i, weight)| Input::of(look(args.get(*i)), *weight));
         let mut inputs = inputs.collect::<Result<Vec<Input<'_>>, Reply>>()?;
-        let mut result = SortedSet::default();
         let goes_on = |(member, _): &(&[u8], f64)| {
             work.element(member);
             work.elements(2);
@@ -176,44 +178,39 @@ impl Query {
             work.element(member);
             if work.is_spent() { None } else { input.score(member) }
         };
-        match self.what {
+        let members = match self.what {
             Together::Union => {
-                for (member, score) in
-                    inputs.iter().flat_map(|input| input.iter()).take_while(goes_on)
-                {
-                    let before = result.score(member);
-                    result.set(member, before.map_or(score, |was| self.aggregate.of(was, score)));
+                let mut all = BTreeMap::new();
+                for (member, score) in inputs.iter().flat_map(|it| it.iter()).take_while(goes_on) {
+                    let add = |was: &mut f64| *was = self.aggregate.of(*was, score);
+                    // By a number first: names would be fetched from all over memory.
+                    all.entry((hash_of(member), member)).and_modify(add).or_insert(score);
                 }
+                all.into_iter().map(|((_, member), score)| (member, score)).collect()
             }
             Together::Inter => {
                 inputs.sort_by_key(|input| input.len());
-                for (member, score) in inputs[0].iter().take_while(goes_on) {
-                    let others = inputs[1..].iter().map(|input| find(input, member));
-                    let all = others.collect::<Option<Vec<f64>>>();
-                    if let Some(all) = all {
-                        let fold = |was, score| self.aggregate.of(was, score);
-                        result.set(member, all.into_iter().fold(score, fold));
-                    }
-                    if result.len() >= self.limit {
-                        break;
-                    }
-                }
+                let in_all = |(member, score)| {
+                    let mut others = inputs[1..].iter().map(|input| find(input, member));
+                    let add = |was, score: Option<f64>| Some(self.aggregate.of(was, score?));
+                    Some((member, others.try_fold(score, add)?))
+                };
+                inputs[0].iter().take_while(goes_on).filter_map(in_all).take(self.limit).collect()
             }
             Together::Diff => {
-                for (member, score) in inputs[0].iter().take_while(goes_on) {
-                    if inputs[1..].iter().all(|input| find(input, member).is_none()) {
-                        result.set(member, score);
-                    }
-                }
+                let is_in_none = |(member, _): &(&'a [u8], f64)| {
+                    inputs[1..].iter().all(|input| find(input, member).is_none())
+                };
+                inputs[0].iter().take_while(goes_on).filter(is_in_none).collect()
             }
-        }
-        work.check().map(|()| result)
+        };
+        work.check().map(|()| members)
     }
 }
 
 fn answer(db: &View<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
     let query = Query::parse(args, (what, 1, false), |key| db.get(key))?;
-    let result = query.result(args, |key| db.get(key), db.work())?;
+    let result = SortedSet::of_distinct(query.members(args, |key| db.get(key), db.work())?);
     Ok(if query.with_scores {
         Reply::Pairs(listed(db, result.iter(0).map(pair))?)
     } else {
@@ -223,7 +220,7 @@ fn answer(db: &View<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
 
 fn keep(db: &mut Writer<'_>, args: &Args, what: Together) -> Result<Reply, Reply> {
     let query = Query::parse(args, (what, 2, false), |key| db.get(key))?;
-    let result = query.result(args, |key| db.get(key), db.work())?;
+    let result = SortedSet::of_distinct(query.members(args, |key| db.get(key), db.work())?);
     Ok(store(db, args.get(1), result))
 }
 
@@ -241,7 +238,7 @@ pub(super) fn zdiff(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 
 pub(super) fn zintercard(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let query = Query::parse(args, (Together::Inter, 1, true), |key| db.get(key))?;
-    Ok(Reply::int(query.result(args, |key| db.get(key), db.work())?.len()))
+    Ok(Reply::int(query.members(args, |key| db.get(key), db.work())?.len()))
 }
 
 pub(super) fn zunionstore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
