@@ -166,6 +166,8 @@ pub(crate) struct Conn {
     /// The selected keyspace.
     pub(crate) keyspace: String,
     pub(crate) authenticated: bool,
+    /// That rests on a catalog that may be old (`early`), not on a login.
+    pub(crate) came_early: bool,
     pub(crate) user: String,
     pub(crate) name: String,
     pub(crate) library: (String, String),

@@ -130,6 +130,8 @@ pub(crate) enum Timer {
     Pause,
     /// Publishers go on.
     Publish,
+    /// A node that has started waits for the catalog no longer.
+    News,
     /// Replicas are compared.
     Compare,
     /// More entries are compared with their sums.

@@ -265,6 +265,7 @@ impl Node {
                 Timer::Rounds => {} // They begin when this turn ends.
                 Timer::Pause => self.unpause(),
                 Timer::Publish => self.publish_on(),
+                Timer::News => self.go_on_uninformed(),
                 Timer::Compare => {
                     self.compare(now, out);
                     self.expire_answers(now);

@@ -23,6 +23,7 @@
 //! | `table/prefetch` | [`prefetch`]: memory that will be read soon |
 //! | `table/frozen` | the consistent view of a table that goes on changing |
 //! | `table/ask` | [`Ask`], [`Answer`]: what a table on disk asks of the engine, and hears |
+//! | `table/stored` | [`Stored`], [`Build`]: entries that the engine decodes on its own thread |
 //! | `table/cached` | [`CachedTable`]: the part of a table on disk that is in memory |
 //! | `table/engine` | [`Engine`]: tables on disk, in redb; `backend`: redb's verbs over a [`Disk`] |
 //! | `table/engine/warming` | [`Warming`]: the pages that asks will read, to be fetched side by side |

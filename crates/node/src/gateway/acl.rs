@@ -92,7 +92,7 @@ impl Node {
             return Err(wrong_pass());
         }
         let conn = self.conn(id);
-        (conn.authenticated, conn.user) = (true, name);
+        (conn.authenticated, conn.came_early, conn.user) = (true, false, name);
         Ok(())
     }
 

@@ -5,11 +5,11 @@
 use super::pump::Known;
 use super::{Busy, What};
 use crate::api::ConnId;
-use crate::state::Node;
+use crate::state::{Node, Timer};
 use crate::user::DEFAULT;
 use data::{Group, Spec};
 use protocol::Effects;
-use stdx::{Instant, Now};
+use stdx::Now;
 use wire::resp::Args;
 
 /// Whom a command logs in, if anybody.
@@ -22,7 +22,20 @@ fn user_of<'a>(spec: &Spec, args: &'a Args) -> Option<&'a [u8]> {
     }
 }
 
+/// Whether a command only sets up its connection, or asks how the node is.
+fn is_harmless(spec: &Spec, args: &Args) -> bool {
+    let carries_none = || crate::quorum::addressed(args).is_none_or(|at| at >= args.len());
+    spec.group == Group::Connection
+        || matches!(spec.name, "info" | "multi" | "discard")
+        || spec.name == "atoll" && args.is(1, "with") && carries_none()
+}
+
 impl Node {
+    /// Whether it has started again, and may have missed changes of the catalog.
+    pub(super) fn is_uninformed(&self, now: Now) -> bool {
+        self.awaits_news(now) && self.identity.life > 1
+    }
+
     /// Gives a command back, unless it has to wait for the catalog.
     #[inline]
     pub(super) fn once_informed(
@@ -32,41 +45,43 @@ impl Node {
         (spec, args): Known,
         out: &mut Effects<Node>,
     ) -> Option<Args> {
-        let is_first = self.identity.life == 1;
-        let is_new = is_first && self.catalog().register().next() <= self.identity.node.0;
-        if !is_new && (is_first || !self.awaits_news(now)) {
+        let is_new =
+            self.identity.life == 1 && self.catalog().register().next() <= self.identity.node.0;
+        if !is_new && (!self.is_uninformed(now) || self.conn(id).fresh) {
             return Some(args);
         }
         let logs_in = user_of(spec, &args).is_some_and(|it| !is_new || it != DEFAULT.as_bytes());
-        let sets_up = spec.group == Group::Connection || spec.name == "atoll" && args.is(1, "with");
-        let is_harmless = sets_up && !logs_in;
-        if is_harmless || matches!(spec.name, "info" | "multi" | "discard") {
+        if is_harmless(spec, &args) && !logs_in {
             return Some(args);
         }
         if is_new {
             self.wait_for_catalog(now, id, vec![args]);
-        } else if self.conn(id).fresh {
-            return Some(args);
         } else {
-            let own = self.conn(id).limit.unwrap_or_else(|| self.deadline_of(id, now.mono));
-            self.conn(id).limit = Some(own.min(self.quorums.wary_until));
+            self.timers.no_later(Timer::News, self.quorums.wary_until);
             self.refresh(now, id, args, out);
         }
         None
     }
 
-    /// A wait has run out. If it was for such news, its commands go by what is known, in the time that they have left.
-    pub(super) fn go_on_uninformed(&mut self, id: ConnId, busy: Busy) -> Option<Busy> {
-        if !matches!(busy.what, What::Refresh) || busy.deadline != self.quorums.wary_until {
-            return Some(busy);
+    /// Who was let in without a password, or not, before the news came is so by what is known now.
+    pub(super) fn admit_anew(&mut self, now: Now, id: ConnId) {
+        if !self.is_uninformed(now) || self.conn(id).fresh {
+            let is_open = self.lets_anybody_in();
+            let conn = self.conn(id);
+            (conn.authenticated, conn.came_early) = (is_open, false);
         }
-        let deadline = self.deadline_of(id, busy.since);
-        self.conn(id).requeue(busy.commands, Some(deadline));
-        self.gateway.ready.push_back(id);
-        None
     }
 
-    fn deadline_of(&self, id: ConnId, begun: Instant) -> Instant {
-        begun + self.gateway.conns[&id].timeout.unwrap_or(self.config.request_timeout)
+    /// No news has come in time. All who wait for the newest catalog are taken anew: who needs it asks again.
+    pub(crate) fn go_on_uninformed(&mut self) {
+        let asks = |it: &Busy| matches!(it.what, What::Refresh | What::Epoch { fresh: true, .. });
+        let conns = self.gateway.conns.iter();
+        let held = conns.filter(|(_, conn)| conn.busy.as_ref().is_some_and(asks));
+        for id in held.map(|(id, _)| *id).collect::<Vec<_>>() {
+            let Busy { commands, parts, deadline, .. } = self.release(id).expect("just seen");
+            parts.into_iter().filter_map(|part| part.op).for_each(|it| _ = self.forget(it));
+            self.conn(id).requeue(commands, Some(deadline));
+            self.gateway.ready.push_back(id);
+        }
     }
 }

@@ -130,7 +130,6 @@ impl Node {
         if self.config.planted.is(Mutant::ExpireSilently) {
             return;
         }
-        let Some(busy) = self.go_on_uninformed(id, busy) else { return };
         if matches!(busy.what, What::Refresh)
             && busy.commands.iter().all(shows)
             && !self.conn(id).closing

@@ -31,6 +31,7 @@ impl Node {
             version: Default::default(),
             keyspace: "default".into(),
             authenticated: self.lets_anybody_in(),
+            came_early: self.is_uninformed(now),
             user: crate::user::DEFAULT.into(),
             name: String::new(),
             library: Default::default(),
@@ -198,6 +199,9 @@ impl Node {
         }
         if !data::arity_ok(spec, &args) {
             return Err(data::misused(spec, &args));
+        }
+        if conn.came_early {
+            self.admit_anew(now, id);
         }
         let conn = self.gateway.conns.get_mut(&id).expect("pumped");
         if !conn.authenticated && !matches!(spec.name, "auth" | "hello" | "quit" | "reset") {

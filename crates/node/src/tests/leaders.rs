@@ -614,3 +614,17 @@ fn a_leader_goes_home_only_after_the_snapshot_that_it_sends() {
     assert!(finishes_its_transfer(Planted::NONE));
     assert!(!finishes_its_transfer(Planted::one(Mutant::UprootCopy)));
 }
+
+#[test]
+fn a_move_waits_for_a_backup_ten_minutes_at_most() {
+    let (mut cluster, group) = slowly_copied(Planted::NONE, crate::LEVEL);
+    cluster.run(3, "ATOLL BACKUP BEGIN k0");
+    cluster.does("KEYSPACE MOVE k0 TO 2 3");
+    let is_left = |_: &u64| {
+        cluster.run(3, "ATOLL BACKUP CHUNK 1"); // Else its view would be dropped.
+        cluster.pass(10 * SECOND);
+        cluster.leaders()[&group] != 0
+    };
+    let seconds = (10..700).step_by(10).find(is_left);
+    assert!(matches!(seconds, Some(590..=620)), "{seconds:?}");
+}

@@ -253,3 +253,32 @@ fn a_node_that_starts_lets_in_who_may_come_by_now() {
         assert!(cluster.says_at(2, &format!("AUTH u {tried}")).starts_with(said), "{tried}");
     }
 }
+
+#[test]
+fn who_comes_early_needs_the_password_that_was_set_meanwhile() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.stop(2);
+    cluster.does("ACL SETUSER default resetpass >secret");
+    cluster.start(2);
+    assert!(cluster.says_at(2, "SET a 1").starts_with("-NOAUTH"));
+}
+
+/// The catalog has a majority in time, the keyspace later.
+#[test]
+fn a_command_that_has_waited_for_news_has_its_whole_time() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE far REPLICATION raft N=1");
+    cluster.run(0, "KEYSPACE MOVE far TO 3");
+    cluster.comes_to_rest();
+    cluster.does("SET far:a 1");
+    [0, 2].into_iter().for_each(|n| cluster.crash(n));
+    cluster.start(0);
+    cluster.heard[0].clear();
+    cluster.ask(0, "GET far:a");
+    cluster.pass(2_000);
+    cluster.start(2);
+    cluster.pass(3_000);
+    assert_eq!(cluster.heard[0], "$1\r\n1\r\n");
+}
