@@ -163,7 +163,11 @@ impl Db {
 
     /// What the engine answers to [`Db::take_asks`]; the ticket of a load that is done, if it is one.
     pub fn answer(&mut self, answer: Answer) -> Option<u64> {
-        self.table.answer(answer).map(|Ticket(ticket)| ticket)
+        let before = self.table.in_memory();
+        let ticket = self.table.answer(answer);
+        let loaded = self.table.in_memory().saturating_sub(before);
+        self.remains.keep_up_with(usize::try_from(loaded).unwrap_or(usize::MAX));
+        ticket.map(|Ticket(ticket)| ticket)
     }
 
     /// The engine has so much to write that commands should wait.

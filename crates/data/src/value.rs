@@ -240,8 +240,8 @@ impl Remains {
         _ = (0..3 * value.len()).all(|_| self.free_one());
     }
 
-    /// A command of so many bytes may have made a value grow: more than that is given back, so that writers cannot
-    /// outrun the steps. A leaf has some hundred bytes at least.
+    /// So many bytes have come, by a command, a copy or a load: more than that is given back, so that nobody can outrun
+    /// the steps. A leaf has some hundred bytes at least.
     #[inline]
     pub(crate) fn keep_up_with(&mut self, bytes: usize) {
         _ = (0..bytes / 64).all(|_| self.free_one());

@@ -306,6 +306,11 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// So much memory may be taken without a long command: as much of what is gone is given back first.
+    pub(crate) fn will_take(&mut self, bytes: usize) {
+        self.db.remains.keep_up_with(bytes);
+    }
+
     /// As [`Writer::set`], for a value that this command has made element by element.
     pub(crate) fn store(&mut self, key: &[u8], value: Value, expiry: Option<u64>) {
         self.work().elements(value.len());

@@ -16,6 +16,8 @@ use stdx::{Duration, Litter, Now, Numbered};
 pub(crate) const PIECES: usize = 4096;
 /// But for no more states than so many.
 const MOST: usize = 8;
+/// So much work of an entry may have made a piece: the next time one more is freed.
+const WORK_A_PIECE: u64 = 512;
 /// Between two times.
 const PAUSE: Duration = Duration::from_micros(500);
 
@@ -24,6 +26,8 @@ const PAUSE: Duration = Duration::from_micros(500);
 pub(crate) struct Sweep {
     /// Oldest first.
     flushed: VecDeque<Flushed>,
+    /// So many more pieces are freed the next time.
+    owed: usize,
     litter: Litter,
     /// Whose tables on disk have more in memory than their share: they are tended again after each pause.
     pub(crate) shrinking: BTreeSet<GroupId>,
@@ -33,6 +37,13 @@ impl Sweep {
     /// Takes what FLUSHDB has left in a state.
     pub(crate) fn collect(&mut self, machine: &mut Machine) {
         self.add(machine.keys_mut().and_then(|keys| keys.db.take_flushed()));
+    }
+
+    /// An entry was applied. A script may write more keys than a turn frees.
+    pub(crate) fn keep_up_with(&mut self, work: u64) {
+        if !self.flushed.is_empty() {
+            self.owed += (work / WORK_A_PIECE) as usize;
+        }
     }
 
     pub(crate) fn add(&mut self, flushed: Option<Flushed>) {
@@ -88,7 +99,7 @@ impl Node {
         self.sweep.litter.nth(PIECES - 1);
         self.gateway.sweep_readers(PIECES);
         let waiting = &mut self.sweep.flushed;
-        for _ in 0..PIECES * waiting.len().min(MOST) {
+        for _ in 0..PIECES * waiting.len().min(MOST) + core::mem::take(&mut self.sweep.owed) {
             let Some(oldest) = waiting.front_mut() else { break };
             if !oldest.free_one() {
                 waiting.pop_front();

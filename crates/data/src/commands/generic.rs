@@ -106,6 +106,7 @@ fn copy(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
         return Ok(Reply::int(0));
     }
     let (value, expiry) = (entry.value.clone(), entry.expiry);
+    db.will_take(value.bytes_len()); // It shares all until it is changed, and then nobody counts.
     db.set(to, value, expiry);
     Ok(Reply::int(1))
 }

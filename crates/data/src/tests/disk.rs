@@ -332,3 +332,23 @@ fn the_engine_builds_collections_that_take_long() {
     far.db.check();
     assert_eq!(read(&far.db, at(1, 1), &args("ZRANGE many 0 -1")).unwrap(), before);
 }
+
+/// To delete a table's lists one by one took as much memory as all of them have, and so did the next start.
+#[test]
+fn what_was_deleted_goes_as_fast_as_values_are_loaded() {
+    let mut far = Far::new();
+    let elements = format!(" {:01000}", 0).repeat(2_000);
+    for key in 0..5 {
+        execute(&mut far.db, at(1, 1), &args(&format!("RPUSH {key}{elements}")));
+    }
+    for _ in 0..20 {
+        far.db.trim(0);
+        far.hear();
+    }
+    for key in 0..5 {
+        far.prepare(&Needs { keys: vec![key.to_string().into()], stretches: Vec::new() }, 1);
+        execute(&mut far.db, at(1, 2), &args(&format!("DEL {key}")));
+    }
+    let left = core::iter::from_fn(|| far.db.remains.free_one().then_some(())).count();
+    assert!((1..2_500).contains(&left), "{left} nodes");
+}

@@ -114,3 +114,13 @@ fn what_a_change_on_disk_has_copied_goes_at_once() {
     run(&mut db, &format!("HSET h{fields}"));
     assert_eq!(pieces(db.take_remains()), 0);
 }
+
+#[test]
+fn what_was_deleted_goes_as_fast_as_copies_come() {
+    let mut db = Db::default();
+    (0..3_000).for_each(|_| run(&mut db, &format!("RPUSH l {:01000} a", 0)));
+    for _ in 0..5 {
+        ["COPY l copy", "LREM copy 0 a", "DEL copy"].iter().for_each(|line| run(&mut db, line));
+    }
+    assert!((1..4_000).contains(&pieces(db.take_remains())), "of the last one only");
+}
