@@ -100,6 +100,8 @@ pub(crate) struct Gateway {
     pub(crate) deadlines: BTreeSet<(Instant, ConnId)>,
     /// Connections that wait for the catalog to move.
     pub(crate) waiting: BTreeSet<ConnId>,
+    /// Those that were let in without a password, or not, by a catalog that may be old.
+    pub(crate) early: BTreeMap<ConnId, early::Early>,
     /// Keyspaces being declared, driven by the catalog's leader.
     pub(crate) declarations: BTreeMap<String, Declaration>,
     /// Keyspaces whose keys change hands, if this node drives that.
@@ -166,8 +168,6 @@ pub(crate) struct Conn {
     /// The selected keyspace.
     pub(crate) keyspace: String,
     pub(crate) authenticated: bool,
-    /// That rests on a catalog that may be old (`early`), not on a login.
-    pub(crate) came_early: bool,
     pub(crate) user: String,
     pub(crate) name: String,
     pub(crate) library: (String, String),

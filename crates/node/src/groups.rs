@@ -333,7 +333,6 @@ impl Node {
             let (outcome, heard) = group.apply_heard(&entry, &proposal, wants, planted);
             left.spend_work(if group.raft.is_handing_over() { 0 } else { group.machine.work() });
             self.sweep.keep_up_with(group.machine.work());
-            group.effort += group.machine.work() / crate::compaction::WORK_A_BYTE;
             if group.raft.is_leading() {
                 group.heat.note(now, &proposal.body.operation, true);
             }

@@ -54,6 +54,7 @@ impl Group {
             self.ticks = first..entry.index + 1;
         }
         let outcome = self.execute(entry.index, proposal);
+        self.effort += self.machine.work() / crate::compaction::WORK_A_BYTE;
         let events = self.machine.keys_mut().map(|keys| keys.db.take_events());
         let published = if own { self.machine.take_published() } else { Vec::new() };
         (outcome, Heard { events: events.unwrap_or_default(), tells, published })

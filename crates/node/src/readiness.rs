@@ -50,7 +50,7 @@ impl Node {
         let group = &self.groups[&id];
         // Nodes without levels do not know the question.
         if !self.is_needed(id) || self.level == 0 {
-            self.census.behind.remove(&id);
+            self.caught_up(id, out);
         } else if group.raft.is_leading() {
             self.set_goal(now, id, group.raft.last_index(), out);
         } else {
@@ -81,6 +81,13 @@ impl Node {
         if now.mono.since(since) > self.config.request_timeout / 2 {
             return self.ask_for_goal(now, id, out);
         }
+        self.caught_up(id, out);
+    }
+
+    fn caught_up(&mut self, id: GroupId, out: &mut Effects<Node>) {
         self.census.behind.remove(&id);
+        if id == crate::CATALOG_GROUP {
+            self.admit_anew(out);
+        }
     }
 }

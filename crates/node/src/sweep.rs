@@ -41,9 +41,7 @@ impl Sweep {
 
     /// An entry was applied. A script may write more keys than a turn frees.
     pub(crate) fn keep_up_with(&mut self, work: u64) {
-        if !self.flushed.is_empty() {
-            self.owed += (work / WORK_A_PIECE) as usize;
-        }
+        self.owed += (work / WORK_A_PIECE) as usize;
     }
 
     pub(crate) fn add(&mut self, flushed: Option<Flushed>) {
@@ -93,13 +91,17 @@ impl Node {
 
     /// Frees some, unless it has just done so.
     pub(crate) fn sweep(&mut self, now: Now) {
-        if self.is_swept() || self.timers.get(Timer::Sweep).is_some() {
+        if self.timers.get(Timer::Sweep).is_some() {
+            return;
+        }
+        let owed = core::mem::take(&mut self.sweep.owed);
+        if self.is_swept() {
             return;
         }
         self.sweep.litter.nth(PIECES - 1);
         self.gateway.sweep_readers(PIECES);
         let waiting = &mut self.sweep.flushed;
-        for _ in 0..PIECES * waiting.len().min(MOST) + core::mem::take(&mut self.sweep.owed) {
+        for _ in 0..PIECES * waiting.len().min(MOST) + owed {
             let Some(oldest) = waiting.front_mut() else { break };
             if !oldest.free_one() {
                 waiting.pop_front();

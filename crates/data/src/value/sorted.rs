@@ -39,7 +39,7 @@ impl Default for SortedSet {
 }
 
 impl SortedSet {
-    /// What [`SortedSet::set`] would make of members that all differ, in a third of the time.
+    /// What [`SortedSet::set`] would make of members that all differ: sorted once, not searched for each.
     pub(crate) fn of_distinct<'a>(members: impl IntoIterator<Item = (&'a [u8], f64)>) -> SortedSet {
         let placed = |(member, score): (&'a [u8], f64)| {
             assert!(!score.is_nan(), "a score is a number");

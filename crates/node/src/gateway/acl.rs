@@ -91,8 +91,13 @@ impl Node {
             self.deny(now, id, ("auth", "AUTH".into()), name);
             return Err(wrong_pass());
         }
+        if name == DEFAULT && self.lets_anybody_in() {
+            self.note_if_early(id); // Any password would have done.
+        } else {
+            self.gateway.early.remove(&id);
+        }
         let conn = self.conn(id);
-        (conn.authenticated, conn.came_early, conn.user) = (true, false, name);
+        (conn.authenticated, conn.user) = (true, name);
         Ok(())
     }
 
@@ -219,13 +224,15 @@ impl Node {
             .filter(|(_, conn)| !conn.closing && gone(conn))
             .map(|(id, _)| *id)
             .collect();
-        for id in orphans {
-            self.conn(id).closing = true;
-            self.gateway.ready.push_back(id);
-            // It is closed when its request is answered, which for one that waits may be never.
-            self.gateway.unlisten(id);
-            self.ended(id, out);
-        }
+        orphans.into_iter().for_each(|id| self.throw_out(id, out));
+    }
+
+    pub(super) fn throw_out(&mut self, id: ConnId, out: &mut Effects<Node>) {
+        self.conn(id).closing = true;
+        self.gateway.ready.push_back(id);
+        // It is closed when its request is answered, which for one that waits may be never.
+        self.gateway.unlisten(id);
+        self.ended(id, out);
     }
 
     /// Sees to it that a snapshot of the catalog has the users as they are. A node that starts knows no more until a

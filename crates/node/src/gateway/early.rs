@@ -1,9 +1,11 @@
 //! The first moments of a life. The catalog says who may log in, where keys live and what functions do, and a node that
 //! starts has missed some of that. A newcomer knows nothing, so commands wait until it does. One that starts again
 //! waits for news a second or so: without the catalog's majority its keyspaces are still to be served.
+//! Whoever comes without a password meanwhile is judged anew by the news, however late those are.
 
 use super::pump::Known;
-use super::{Busy, What};
+use super::{Busy, Conn, What};
+use crate::CATALOG_GROUP;
 use crate::api::ConnId;
 use crate::state::{Node, Timer};
 use crate::user::DEFAULT;
@@ -11,6 +13,15 @@ use data::{Group, Spec};
 use protocol::Effects;
 use stdx::Now;
 use wire::resp::Args;
+
+/// What a connection has had of an admission that may be wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Early {
+    /// Nothing but what is harmless.
+    Came,
+    /// It may listen, track or wait by now.
+    Served,
+}
 
 /// Whom a command logs in, if anybody.
 fn user_of<'a>(spec: &Spec, args: &'a Args) -> Option<&'a [u8]> {
@@ -25,7 +36,9 @@ fn user_of<'a>(spec: &Spec, args: &'a Args) -> Option<&'a [u8]> {
 /// Whether a command only sets up its connection, or asks how the node is.
 fn is_harmless(spec: &Spec, args: &Args) -> bool {
     let carries_none = || crate::quorum::addressed(args).is_none_or(|at| at >= args.len());
+    let sets_up = ["setname", "setinfo", "getname", "id", "info", "reply", "no-evict", "no-touch"];
     spec.group == Group::Connection
+        && (spec.name != "client" || sets_up.iter().any(|it| args.is(1, it)))
         || matches!(spec.name, "info" | "multi" | "discard")
         || spec.name == "atoll" && args.is(1, "with") && carries_none()
 }
@@ -34,6 +47,24 @@ impl Node {
     /// Whether it has started again, and may have missed changes of the catalog.
     pub(super) fn is_uninformed(&self, now: Now) -> bool {
         self.awaits_news(now) && self.identity.life > 1
+    }
+
+    /// Whether its catalog has not yet come as far as to this node's joining.
+    fn is_unlisted(&self) -> bool {
+        self.catalog().register().next() <= self.identity.node.0
+    }
+
+    /// Whether `default` may have got a password, or lost it, that this node has yet to hear of.
+    fn may_misjudge(&self) -> bool {
+        let is_behind = self.identity.life > 1 && self.census.behind.contains_key(&CATALOG_GROUP);
+        self.config.clients.requirepass.is_none() && (is_behind || self.is_unlisted())
+    }
+
+    /// A connection is judged by whether `default` has a password.
+    pub(super) fn note_if_early(&mut self, id: ConnId) {
+        if self.may_misjudge() {
+            self.gateway.early.entry(id).or_insert(Early::Came);
+        }
     }
 
     /// Gives a command back, unless it has to wait for the catalog.
@@ -45,13 +76,18 @@ impl Node {
         (spec, args): Known,
         out: &mut Effects<Node>,
     ) -> Option<Args> {
-        let is_new =
-            self.identity.life == 1 && self.catalog().register().next() <= self.identity.node.0;
-        if !is_new && (!self.is_uninformed(now) || self.conn(id).fresh) {
+        let is_new = self.identity.life == 1 && self.is_unlisted();
+        let has_asked = |conn: &Conn| conn.fresh && !conn.is_unconfirmed;
+        let waits = is_new || self.is_uninformed(now) && !has_asked(self.conn(id));
+        if !waits && self.gateway.early.is_empty() {
             return Some(args);
         }
         let logs_in = user_of(spec, &args).is_some_and(|it| !is_new || it != DEFAULT.as_bytes());
         if is_harmless(spec, &args) && !logs_in {
+            return Some(args);
+        }
+        if !waits {
+            self.gateway.early.entry(id).and_modify(|it| *it = Early::Served);
             return Some(args);
         }
         if is_new {
@@ -63,12 +99,19 @@ impl Node {
         None
     }
 
-    /// Who was let in without a password, or not, before the news came is so by what is known now.
-    pub(super) fn admit_anew(&mut self, now: Now, id: ConnId) {
-        if !self.is_uninformed(now) || self.conn(id).fresh {
-            let is_open = self.lets_anybody_in();
-            let conn = self.conn(id);
-            (conn.authenticated, conn.came_early) = (is_open, false);
+    /// There are news: who came early is let in, or not, by those. The last ones settle it.
+    pub(crate) fn admit_anew(&mut self, out: &mut Effects<Node>) {
+        let (early, is_open) = (core::mem::take(&mut self.gateway.early), self.lets_anybody_in());
+        for (id, had) in &early {
+            let Some(conn) = self.gateway.conns.get_mut(id) else { continue };
+            let was_in = core::mem::replace(&mut conn.authenticated, is_open);
+            if was_in && !is_open && *had == Early::Served {
+                self.throw_out(*id, out);
+            }
+        }
+        if self.may_misjudge() {
+            self.gateway.early = early;
+            self.gateway.early.retain(|id, _| self.gateway.conns.contains_key(id));
         }
     }
 

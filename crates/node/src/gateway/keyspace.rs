@@ -253,6 +253,7 @@ impl Node {
         self.follow_keyspaces(now, out);
         self.save_users(out);
         self.follow_users(out);
+        self.admit_anew(out);
         self.follow_keys();
         self.gateway.notified = self.catalog().notified();
         self.create_replicas(now, out);

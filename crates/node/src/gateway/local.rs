@@ -218,6 +218,7 @@ impl Node {
 
     fn reset(&mut self, id: ConnId) -> Reply {
         let authenticated = self.lets_anybody_in();
+        self.note_if_early(id);
         let is_ordered_by_key = self.config.clients.is_ordered_by_key;
         self.gateway.unlisten(id);
         self.gateway.untrack(id);

@@ -25,13 +25,13 @@ impl Node {
     /// A client connected.
     pub(crate) fn open(&mut self, now: Now, id: ConnId, address: String) {
         self.gateway.counters.connections += 1;
+        self.note_if_early(id);
         let conn = Conn {
             address,
             opened: now.mono,
             version: Default::default(),
             keyspace: "default".into(),
             authenticated: self.lets_anybody_in(),
-            came_early: self.is_uninformed(now),
             user: crate::user::DEFAULT.into(),
             name: String::new(),
             library: Default::default(),
@@ -87,6 +87,7 @@ impl Node {
         }
         self.gateway.unlisten(id);
         self.gateway.untrack(id);
+        self.gateway.early.remove(&id);
         self.gateway.conns.remove(&id);
     }
 
@@ -200,14 +201,15 @@ impl Node {
         if !data::arity_ok(spec, &args) {
             return Err(data::misused(spec, &args));
         }
-        if conn.came_early {
-            self.admit_anew(now, id);
-        }
-        let conn = self.gateway.conns.get_mut(&id).expect("pumped");
-        if !conn.authenticated && !matches!(spec.name, "auth" | "hello" | "quit" | "reset") {
-            return Err(Reply::err("NOAUTH Authentication required."));
+        let is_in = conn.authenticated || matches!(spec.name, "auth" | "hello" | "quit" | "reset");
+        let unknown = || Err(Reply::err("NOAUTH Authentication required."));
+        if !is_in && !self.gateway.early.contains_key(&id) {
+            return unknown();
         }
         let Some(args) = self.once_informed(now, id, (spec, args), out) else { return Ok(()) };
+        if !is_in {
+            return unknown();
+        }
         if self.catalog().has_users() {
             self.permit(now, id, spec, &args)?;
         }

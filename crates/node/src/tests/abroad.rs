@@ -10,9 +10,14 @@ fn four() -> Cluster {
 
 #[test]
 fn a_replica_that_is_being_filled_leaves_reads_to_the_leader() {
-    let mut cluster = four();
+    let (mut cluster, group) = slowly_copied(Planted::NONE, crate::LEVEL);
+    let long = format!("SET k0:long {}", "v".repeat(100_000));
+    while cluster.core(0).groups[&group].raft.mark().index < 10 {
+        cluster.does(&long);
+    }
     cluster.ask(0, "KEYSPACE MOVE k0 TO 1 2 4");
     cluster.pass(2_000);
+    assert!(cluster.core(3).groups[&group].staging.is_some(), "it is being filled");
     assert_eq!(cluster.says_at(3, "READONLY"), "+OK");
     let began = cluster.now();
     assert_eq!(cluster.says_at(3, "STRLEN k0:1"), ":100");

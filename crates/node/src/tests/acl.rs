@@ -294,6 +294,15 @@ fn a_node_that_has_just_joined_allows_no_more_than_others() {
 }
 
 #[test]
+fn a_node_that_has_just_joined_asks_for_the_password_of_default() {
+    let mut trio = Trio::new();
+    assert_eq!(trio.run(0, 1, &["ACL SETUSER default resetpass >secret"]), "+OK");
+    trio.join(0);
+    assert!(trio.run(3, 1, &["SET a 1"]).starts_with("-NOAUTH"));
+    assert!(trio.run(3, 2, &["SET a 1"]).starts_with("-NOAUTH"));
+}
+
+#[test]
 fn a_node_that_has_just_joined_calls_no_right_password_wrong() {
     for (line, answer) in [("AUTH u x", "+OK"), ("HELLO 3 AUTH u x", "%")] {
         let mut trio = Trio::after(&["ACL SETUSER u on >x ~* +@all"]);

@@ -190,6 +190,7 @@ fn a_node_that_starts_calls_no_function_that_was_replaced_meanwhile() {
         cluster.pass(3_000);
         cluster.stop(2);
         cluster.call(0, &load(version));
+        cluster.pass(2_000); // Nothing is on its way any more.
         cluster.start(2);
         cluster.heard[2].clear();
         cluster.ask_all(2, lines);
@@ -248,6 +249,7 @@ fn a_node_that_starts_lets_in_who_may_come_by_now() {
         cluster.pass(1_000);
         cluster.stop(2);
         cluster.does(&format!("ACL SETUSER u resetpass >{new}"));
+        cluster.pass(2_000); // Nothing is on its way any more.
         cluster.start(2);
         let (tried, said) = if old == "a" { (old, "-WRONGPASS") } else { (new, "+OK") };
         assert!(cluster.says_at(2, &format!("AUTH u {tried}")).starts_with(said), "{tried}");
@@ -262,6 +264,66 @@ fn who_comes_early_needs_the_password_that_was_set_meanwhile() {
     cluster.does("ACL SETUSER default resetpass >secret");
     cluster.start(2);
     assert!(cluster.says_at(2, "SET a 1").starts_with("-NOAUTH"));
+}
+
+/// The third node starts, and has missed that `default` was changed so.
+fn missing(before: &str, meanwhile: &str) -> Cluster {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does(&format!("ACL SETUSER default {before}"));
+    cluster.pass(1_000);
+    cluster.stop(2);
+    cluster.does(&format!("ACL SETUSER default {meanwhile}"));
+    cluster.pass(100);
+    cluster
+}
+
+#[test]
+fn no_command_makes_an_early_admission_last() {
+    let tricks = [
+        &["ATOLL WITH DEADLINE 1", "NODE LIST"][..],
+        &["RESET"],
+        &["CLIENT PAUSE 100000"],
+    ];
+    for lines in tricks {
+        let mut cluster = missing("nopass", "resetpass >secret");
+        cluster.start(2);
+        cluster.ask_all(2, lines);
+        cluster.pass(3_000);
+        assert!(cluster.says_at(2, "GET a").starts_with("-NOAUTH"), "{lines:?}");
+        assert_eq!(cluster.says_at(2, "AUTH secret"), "+OK");
+        cluster.run(2, "ATOLL WITH DEADLINE 5000");
+        assert_eq!(cluster.says_at(2, "SET a 1"), "+OK", "{lines:?}");
+    }
+}
+
+#[test]
+fn who_was_served_by_an_old_catalog_goes_when_news_come_late() {
+    let mut cluster = missing("nopass", "resetpass >secret");
+    (0..2).for_each(|n| cluster.crash(n));
+    cluster.start(2);
+    assert_eq!(cluster.says_at(2, "AUTH default anything"), "+OK");
+    assert!(cluster.says_at(2, "SUBSCRIBE news").contains("subscribe"));
+    cluster.start(0);
+    cluster.pass(5_000);
+    assert!(cluster.core(2).gateway.conns.is_empty());
+}
+
+#[test]
+fn who_comes_early_needs_no_password_that_was_removed_meanwhile() {
+    let mut cluster = missing("resetpass >secret", "nopass");
+    cluster.start(2);
+    assert_eq!(cluster.says_at(2, "SET a 1"), "+OK");
+}
+
+#[test]
+fn who_came_early_by_right_stays_when_a_password_is_set_later() {
+    let mut cluster = missing("nopass", "nopass");
+    cluster.start(2);
+    cluster.pass(3_000);
+    cluster.does("ACL SETUSER default resetpass >secret");
+    cluster.pass(100);
+    assert_eq!(cluster.says_at(2, "SET a 1"), "+OK");
 }
 
 /// The catalog has a majority in time, the keyspace later.

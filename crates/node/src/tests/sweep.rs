@@ -51,6 +51,17 @@ fn what_was_flushed() {
 }
 
 #[test]
+fn what_was_flushed_goes_as_fast_as_a_script_may_write() {
+    let mut trio = Trio::with(1 << 20, roomy);
+    trio.fill(0, "k");
+    let writes = format!("for i = 1, {} do redis.call('set', i, i) end", TURNS * PIECES);
+    let commands = [&["FLUSHDB"][..], &["EVAL", &writes, "0"]];
+    trio.run_all(0, ConnId(1), commands.iter().map(|it| it.iter().collect()).collect());
+    let counts = trio.sweeps(300);
+    assert!(counts.iter().all(|it| *it <= 2), "{counts:?}");
+}
+
+#[test]
 fn a_keyspace_that_was_dropped() {
     let mut trio = Trio::with(1 << 20, roomy);
     assert_eq!(trio.run(0, 1, &["KEYSPACE CREATE orders"]), "+OK");
