@@ -100,6 +100,13 @@ impl Work {
         }
     }
 
+    /// So many entries were handed to a consumer.
+    pub(crate) fn deliveries(&self, count: usize) {
+        if self.edition >= Edition::Thirteenth {
+            self.claims(count);
+        }
+    }
+
     /// So many elements were drawn, to be answered or not.
     pub(crate) fn chosen(&self, count: usize) {
         if self.edition >= Edition::Eighth {

@@ -4,7 +4,7 @@ use crate::state::Timer;
 use crate::step::Handled;
 use crate::suspicion::Suspicion;
 use crate::watch::Watch;
-use crate::{Config, Gossip, Ignored, Incarnation, Member, Output, Rumor, Standing};
+use crate::{Config, Gossip, Ignored, Incarnation, Member, Message, Output, Rumor, Standing};
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet};
 
@@ -136,6 +136,16 @@ impl Gossip {
         }
         self.joining = false;
         self.belong = Some(nodes);
+        Ok(())
+    }
+
+    /// Nobody asks the dead but by chance (`pull`): after a partition both sides would be wrong for seconds.
+    pub(crate) fn on_heard(&mut self, node: NodeId, out: &mut Effects<Gossip>) -> Handled {
+        if self.members.get(&node).is_none_or(|known| known.standing != Standing::Dead) {
+            return Err(Ignored::OldNews);
+        }
+        // No probe has this number: what counts is the news on the answer.
+        self.send(node, (Message::Ping { number: u64::MAX }, [self.rumor(node)].into()), out);
         Ok(())
     }
 

@@ -103,6 +103,11 @@ pub enum Request {
         /// All of them.
         nodes: NodeSet,
     },
+    /// The host has heard from this one by other ways. If it was given up it is told, and may contradict at once.
+    Heard {
+        /// From whom.
+        node: NodeId,
+    },
     /// The member is about to go for good. The host stops it once it has said [`Output::Told`].
     Leave,
 }

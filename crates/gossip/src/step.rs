@@ -33,6 +33,7 @@ impl Protocol for Gossip {
             Input::Message { from, message } => self.on_packet(now, from, message, out),
             Input::Request(Request::Describe { meta }) => self.on_describe(meta),
             Input::Request(Request::Belong { nodes }) => self.on_belong(now, nodes),
+            Input::Request(Request::Heard { node }) => self.on_heard(node, out),
             Input::Request(Request::Leave) => self.on_leave(out),
             Input::Deadline => self.on_deadline(now, out),
         };

@@ -45,7 +45,9 @@ impl Config {
         let mut known: Vec<Duration> = owners.map(|(_, age)| *age).collect();
         known.sort_unstable();
         assert!(self.acks > 0, "acknowledged by nobody");
-        known.get(self.owners.len().saturating_sub(self.acks)).copied()
+        // An owner that is asked for every write misses none, unless it was replaced: only another could tell it that.
+        let least = usize::from(self.staleness.is_some() && self.owners.len() > 1);
+        known.get(self.owners.len().saturating_sub(self.acks).max(least)).copied()
     }
 
     /// Whether an answer may lag by more than was declared.

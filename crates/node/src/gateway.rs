@@ -86,6 +86,7 @@ use crate::api::ConnId;
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::rc::Rc;
 use stdx::{Bytes, Duration, Instant, NodeId, Numbered};
 use wire::resp::{Args, Reply, Version};
 
@@ -278,6 +279,8 @@ pub(crate) enum What {
         deferred: Vec<(usize, Args)>,
         /// How many commands the group was sent. It may answer fewer ([`data::Transaction`]).
         sent: usize,
+        /// What is taken anew if routing has changed.
+        queued: Rc<(multi::Multi, Vec<multi::Watch>)>,
     },
     /// One part; its reply is the command's.
     Relay {
@@ -319,7 +322,16 @@ pub(crate) struct Part {
     pub(crate) keys: Vec<usize>,
     /// The request, until it is answered.
     pub(crate) op: Option<u64>,
+    /// Its keys are elsewhere, and the catalog of this epoch says so: they are yet to be sent there.
+    pub(crate) stale: Option<u64>,
     pub(crate) replies: Vec<Reply>,
+}
+
+impl Part {
+    /// Until it has a request, it waits under number 0, which none has.
+    fn unsent(group: GroupId, keys: Vec<usize>) -> Part {
+        Part { group, keys, op: Some(0), stale: None, replies: Vec::new() }
+    }
 }
 
 /// A request to a group.

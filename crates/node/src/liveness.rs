@@ -22,6 +22,7 @@ use alloc::collections::BTreeMap;
 use gossip::{Gossip, Output, Phi, Request, Standing, Swim};
 use protocol::{Effects, Input, Protocol};
 use stdx::{Duration, Instant, NodeId, NodeSet, Now};
+use wire::resp::Reply;
 
 /// Between two probes, in heartbeats: with them SWIM finds out who has crashed about as soon as silence would tell.
 pub(crate) const PERIOD: u32 = 4;
@@ -34,6 +35,10 @@ pub(crate) struct Liveness {
     effects: Scratch<Gossip>,
     /// Who is doubted or given up, and since when: later by as long as this node has slept meanwhile.
     doubted: BTreeMap<NodeId, Instant>,
+    /// Who was heard though given up, and when it was told so last.
+    reminded: BTreeMap<NodeId, Instant>,
+    /// When this node last heard one of a majority that it had given up: it was cut off, most likely.
+    rejoined: Option<Instant>,
     /// The last step, and the last that ended a sleep.
     stepped: Instant,
     woke: Instant,
@@ -49,6 +54,7 @@ impl Node {
         let nodes = self.cluster.nodes.iter().filter(started).map(|(node, _)| node);
         let nodes: NodeSet = nodes.chain([self.identity.node]).collect();
         self.liveness.doubted.retain(|node, _| nodes.contains(*node));
+        self.liveness.reminded.retain(|node, _| nodes.contains(*node));
         let Liveness { core, effects, .. } = &mut self.liveness;
         let core = core.get_or_insert_with(|| {
             let identity = self.identity;
@@ -106,6 +112,7 @@ impl Node {
 
     fn seen(&mut self, now: Now, (node, standing): (NodeId, Standing), out: &mut Effects<Node>) {
         if standing == Standing::Alive {
+            self.liveness.reminded.remove(&node);
             if self.liveness.doubted.remove(&node).is_some() && self.alive.is_silent(node) {
                 self.greet(now, node, out); // Others hear it, and would vote for it.
             }
@@ -114,7 +121,49 @@ impl Node {
         self.liveness.doubted.entry(node).or_insert(now.mono);
         if !standing.may_live() {
             self.given_up(now, node, out);
+            if self.alive.is_heard(now, node, self.lately()) {
+                self.remind(now, node, out); // It may be the word of one that was cut off.
+            }
         }
+    }
+
+    /// A packet of a peer has come.
+    #[inline]
+    pub(crate) fn hear_of_life(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
+        if self.liveness.doubted.is_empty() || !self.is_dead(node) {
+            return;
+        }
+        let dead = self.liveness.doubted.keys().filter(|it| self.is_dead(**it)).count();
+        if 2 * dead >= self.cluster.nodes.len() {
+            self.liveness.rejoined = Some(now.mono);
+        }
+        self.remind(now, node, out);
+    }
+
+    /// Tells a node that it was given up, once in an interval: one that is deaf speaks on and never contradicts.
+    fn remind(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
+        let is_due = |last: &Instant| now.mono.since(*last) >= self.config.heartbeat * PERIOD;
+        if self.liveness.reminded.get(&node).is_none_or(is_due) {
+            self.liveness.reminded.insert(node, now.mono);
+            self.gossip(now, Input::Request(Request::Heard { node }), out);
+        }
+    }
+
+    /// Whether an operator is wrong who calls a node lost. What follows cannot be undone, so any sign of life counts.
+    ///
+    /// # Errors
+    /// `TRYAGAIN`, if this node was cut off so lately that it may not have heard all again.
+    pub(crate) fn is_there(&self, now: Now, node: NodeId) -> Result<bool, Reply> {
+        let is_there = node == self.identity.node
+            || self.answers(now, node)
+            || self.alive.is_heard(now, node, self.lately());
+        let is_fresh = |since: Instant| now.mono.since(since) < self.lately() * 2;
+        if !is_there && self.liveness.rejoined.is_some_and(is_fresh) {
+            return Err(Reply::err(format!(
+                "TRYAGAIN this node has just found others again, and cannot say yet whether node {node} is lost"
+            )));
+        }
+        Ok(is_there)
     }
 
     fn standing(&self, node: NodeId) -> Option<Standing> {

@@ -43,6 +43,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Tenth => 0x48,
         Edition::Eleventh => 0x49,
         Edition::Twelfth => 0x4a,
+        Edition::Thirteenth => 0x4b,
     }
 }
 
@@ -290,10 +291,10 @@ impl Operation {
 
     /// As a leader proposes it that has no memory to spare.
     pub(crate) fn without_room(self) -> Operation {
+        // By the oldest edition, in which most may: the entry's own decides what is refused.
+        let may_add = |item: &Item| item.may_add(Edition::First);
         match self {
-            Operation::Batch(items) if items.iter().any(Item::may_add) => {
-                Operation::BatchFull(items)
-            }
+            Operation::Batch(items) if items.iter().any(may_add) => Operation::BatchFull(items),
             operation => operation,
         }
     }

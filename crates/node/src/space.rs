@@ -24,9 +24,9 @@ use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, BTreeSet};
 use data::Spec;
 use protocol::Effects;
-use stdx::{Duration, Instant, Mutant, NodeId, Now, Position};
+use stdx::{Duration, Edition, Instant, Mutant, NodeId, Now, Position};
 use storage::Space;
-use wire::resp::Reply;
+use wire::resp::{Args, Reply};
 use wire::wire_enum;
 
 /// A log is cleaned only if it is longer than its states by this part of them: that costs so many times what was
@@ -58,11 +58,11 @@ wire_enum!(Shortage, version 1 {
 
 impl Shortage {
     /// The least at which a command is refused, if it ever is.
-    fn refusing(spec: &Spec, is_over_quorums: bool) -> Option<Shortage> {
+    fn refusing(spec: &Spec, args: &Args, is_over_quorums: bool) -> Option<Shortage> {
         match spec.name {
             "flushdb" | "flushall" if !is_over_quorums => None, // There it goes key by key.
             _ if !spec.is_write() => None,
-            _ if crate::tables::may_add(spec) => Some(Shortage::Growth),
+            _ if crate::tables::may_add(spec, args, Edition::NEWEST) => Some(Shortage::Growth),
             _ => Some(Shortage::Writes),
         }
     }
@@ -343,11 +343,16 @@ impl Node {
 
     /// Refuses a command that its group's disks have no room for.
     #[inline]
-    pub(crate) fn has_space_for(&self, group: GroupId, spec: &Spec) -> Result<(), Reply> {
+    pub(crate) fn has_space_for(
+        &self,
+        group: GroupId,
+        spec: &Spec,
+        args: &Args,
+    ) -> Result<(), Reply> {
         if !self.disks.is_any_short() {
             return Ok(());
         }
-        Shortage::refusing(spec, self.quorums.holds(group))
+        Shortage::refusing(spec, args, self.quorums.holds(group))
             .map_or(Ok(()), |it| self.has_space(group, it))
     }
 

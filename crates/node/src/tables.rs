@@ -18,9 +18,9 @@ use alloc::collections::BTreeSet;
 use data::Db;
 use protocol::Effects;
 use raft::Kind;
-use stdx::{Duration, Instant, Mutant, Now, Prng};
+use stdx::{Duration, Edition, Instant, Mutant, Now, Prng};
 use storage::{Answer, Ask, Needs, Stretch};
-use wire::resp::Reply;
+use wire::resp::{Args, Reply};
 
 /// How many entries behind the one that waits have their keys loaded with it ...
 const AHEAD: usize = 256;
@@ -85,13 +85,18 @@ impl Item {
     }
 
     /// Whether any of its commands [`may_add`].
-    pub(crate) fn may_add(&self) -> bool {
-        self.commands().any(|args| data::lookup(args.name()).is_some_and(may_add))
+    pub(crate) fn may_add(&self, edition: Edition) -> bool {
+        let adds =
+            |args: &Args| data::lookup(args.name()).is_some_and(|it| may_add(it, args, edition));
+        self.commands().any(adds)
     }
 }
 
 /// Whether a command may add to the state (`denyoom` in Redis' words), as a script may.
-pub(crate) fn may_add(spec: &data::Spec) -> bool {
+pub(crate) fn may_add(spec: &data::Spec, args: &Args, edition: Edition) -> bool {
+    if spec.name == "xgroup" && edition >= Edition::Thirteenth {
+        return args.len() > 1 && (args.is(1, "create") || args.is(1, "createconsumer"));
+    }
     spec.has("denyoom") || spec.group == data::Group::Scripting && spec.is_write()
 }
 

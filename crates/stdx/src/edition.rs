@@ -40,11 +40,14 @@ pub enum Edition {
     /// Level 31: a long string is paid for once in an entry, however often its expiry is changed; SORT that does not
     /// sort turns a list around for DESC; ZRANGE refuses options that are repeated.
     Twelfth,
+    /// Level 32: XREADGROUP hands out a bounded number of entries, and pays for them; at the ceiling of memory XGROUP
+    /// still removes.
+    Thirteenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 12] = [
+    pub const ALL: [Edition; 13] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -57,9 +60,10 @@ impl Edition {
         Edition::Tenth,
         Edition::Eleventh,
         Edition::Twelfth,
+        Edition::Thirteenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Twelfth;
+    pub const NEWEST: Edition = Edition::Thirteenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -241,3 +241,24 @@ fn a_list_that_is_not_sorted_is_turned_around_from_the_twelfth_edition_on() {
         assert_eq!(reply, Reply::Array(expected.map(Reply::bulk).into()));
     }
 }
+
+#[test]
+fn a_group_is_given_a_bounded_share_from_the_thirteenth_edition_on() {
+    let mut db = Db::default();
+    for key in ["s", "t"] {
+        (0..40_000).for_each(|_| _ = run(&mut db, at(1, 1), &format!("XADD {key} * f v")));
+        run(&mut db, at(1, 1), &format!("XGROUP CREATE {key} g 0"));
+    }
+    let given = |db: &mut Db, edition, ids: &str| -> Vec<usize> {
+        db.begin(edition);
+        let line = format!("XREADGROUP GROUP g c STREAMS s t {ids}");
+        let Reply::Named(streams) = execute(db, at(2, 2), &args(&line)) else { panic!("{line}") };
+        let len = |it: &Reply| if let Reply::Array(all) = it { all.len() } else { 0 };
+        streams.iter().map(|(_, entries)| len(entries)).collect()
+    };
+    assert_eq!(given(&mut db.clone(), Edition::Twelfth, "> >"), [40_000, 40_000]);
+    assert_eq!(given(&mut db, Edition::Thirteenth, "> >"), [40_000, 25_536]);
+    assert!(db.has_done_enough(), "what is behind it in a pipeline takes another entry");
+    assert_eq!(given(&mut db, Edition::Thirteenth, "> >"), [14_464], "none is passed over");
+    assert_eq!(given(&mut db, Edition::Thirteenth, "0 0"), [40_000, 25_536]);
+}

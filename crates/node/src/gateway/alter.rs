@@ -48,9 +48,9 @@ impl Node {
         let lost = |node: NodeId| match self.cluster.nodes.get(node) {
             None if self.cluster.nodes.is_gone(node) => Ok(node),
             None => Err(Reply::err(format!("ERR no node {node} in this cluster"))),
-            Some(_) if node == self.identity.node || self.answers(now, node) => Err(Reply::err(
-                format!("ERR node {node} is up: name only nodes that are lost for good"),
-            )),
+            Some(_) if self.is_there(now, node)? => Err(Reply::err(format!(
+                "ERR node {node} is up: name only nodes that are lost for good"
+            ))),
             Some(_) => Ok(node),
         };
         super::moving::named_nodes(args, 4..args.len())?.into_iter().map(lost).collect()

@@ -1,6 +1,5 @@
 //! From outcomes to replies: parts are gathered, merged and encoded.
 
-use super::spread::changed;
 use super::tracking::Tracking;
 use super::{Busy, Conn, Muted, Part, What};
 use crate::api::{ConnId, Output};
@@ -157,12 +156,8 @@ impl Node {
     fn rerouted(&mut self, now: Now, id: ConnId, part: usize, epoch: u64, out: &mut Effects<Node>) {
         let conn = self.gateway.conns.get_mut(&id).expect("just seen");
         let busy = conn.busy.as_mut().expect("just seen");
-        if matches!(busy.what, What::Exec { .. }) {
-            self.release(id); // Its queue is gone; nothing was done, so the client may start over.
-            let conn = self.gateway.conns.get_mut(&id).expect("just seen");
-            conn.reply(&changed());
-            self.gateway.ready.push_back(id);
-            return;
+        if let What::Exec { queued, .. } = &busy.what {
+            (conn.multi, conn.watches) = (Some(queued.0.clone()), queued.1.clone());
         }
         let reads = |args: &Args| {
             data::lookup(args.name()).is_some_and(|spec| matches!(spec.run, Run::Read(_)))
@@ -179,12 +174,10 @@ impl Node {
             self.wake_waiting();
             return;
         }
-        // Of several parts this one did nothing: say so for its keys, the others stand.
-        let count = busy.parts[part].keys.len().max(1);
-        busy.parts[part].replies = vec![changed(); count];
-        if busy.is_answered() {
-            self.complete(now, id, out);
-        }
+        // Of several parts this one did nothing, and the others stand.
+        (busy.parts[part].op, busy.parts[part].stale) = (Some(0), Some(epoch));
+        self.gateway.waiting.insert(id);
+        self.spread_anew(now, id, out);
     }
 
     /// Everything a connection waited for has come.
@@ -201,7 +194,7 @@ impl Node {
                 let refusal = conn.backup.as_mut().and_then(|it| it.admit(reply).err());
                 conn.reply_with_evidence(0, refusal.as_ref().unwrap_or(reply));
             }
-            What::Exec { local, deferred, sent } => {
+            What::Exec { local, deferred, sent, .. } => {
                 let said = busy.parts.into_iter().flat_map(|part| part.replies).next();
                 let reply = self.exec_answered(now, id, (said, sent), (local, deferred), out);
                 self.conn(id).reply_with_evidence(0, &reply);
@@ -276,7 +269,7 @@ impl Node {
 }
 
 impl Busy {
-    fn is_answered(&self) -> bool {
+    pub(super) fn is_answered(&self) -> bool {
         self.parts.iter().all(|part| part.op.is_none())
     }
 

@@ -260,6 +260,7 @@ impl Node {
         self.follow_owners(now, out);
         self.create_quorums(now, out);
         self.wake_waiting();
+        self.spread_all_anew(now, out);
         self.drive_reshards(now, out);
         self.drive_declarations(now, out);
         self.drive_moves(now, out);

@@ -9,6 +9,7 @@ use crate::message::GroupId;
 use crate::proposal::{Item, Operation};
 use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
 use data::{Run, Spec};
 use protocol::Effects;
 use stdx::{Bytes, Duration, Now};
@@ -252,17 +253,17 @@ impl Node {
         if let Some(group) = group {
             let mut commands = multi.commands.iter();
             if let Err(Reply::Error(why)) =
-                commands.try_for_each(|it| self.has_space_for(group, it.0))
+                commands.try_for_each(|it| self.has_space_for(group, it.0, &it.1))
             {
                 return Err(crate::tables::discarded(&why));
             }
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
         let user = self.conn(id).user.clone();
-        let Shares { local, deferred, commands, write } = self.divide(now, id, multi, sent);
-        let watches = watches.into_iter().map(|watch| watch.seen).collect();
+        let Shares { local, deferred, commands, write } = self.divide(now, id, &multi, sent);
+        let seen = watches.iter().map(|watch| watch.seen.clone()).collect();
         let sent = commands.len();
-        let operation = Operation::Batch(vec![Item::Exec { watches, commands }]);
+        let operation = Operation::Batch(vec![Item::Exec { watches: seen, commands }]);
         let asked = group.map(|group| (group, self.with_caller(id, group, operation)));
         self.conn(id).user = user; // So far AUTH has only said whose rights count behind it.
         let Some((group, operation)) = asked else {
@@ -270,7 +271,8 @@ impl Node {
             self.conn(id).reply(&reply);
             return Ok(());
         };
-        self.wait(now, id, What::Exec { local, deferred, sent }, vec![args]);
+        let queued = Rc::new((multi, watches));
+        self.wait(now, id, What::Exec { local, deferred, sent, queued }, vec![args]);
         self.send_parts(now, id, write, vec![(group, Vec::new(), operation)], out);
         Ok(())
     }
@@ -294,32 +296,32 @@ impl Node {
     }
 
     /// Answers what is answered here, and leaves the rest to the group.
-    fn divide(&mut self, now: Now, id: ConnId, multi: Multi, sent: Vec<Args>) -> Shares {
+    fn divide(&mut self, now: Now, id: ConnId, multi: &Multi, sent: Vec<Args>) -> Shares {
         let mut shares = Shares::default();
-        for (place, ((spec, args), sent)) in multi.commands.into_iter().zip(sent).enumerate() {
+        for (place, ((spec, args), sent)) in multi.commands.iter().zip(sent).enumerate() {
             // What was allowed when it was queued may have been forbidden since.
-            let denied = self.catalog().has_users().then(|| self.permit(now, id, spec, &args));
+            let denied = self.catalog().has_users().then(|| self.permit(now, id, spec, args));
             if let Some(Err(denied)) = denied {
                 shares.local.push((place, denied));
                 continue;
             }
             let acts = matches!(spec.name, "auth" | "client" | "config" | "publish" | "spublish");
             let reply = if !gateway_runs(spec) {
-                self.gateway.stats.answered(spec, &args, Duration::ZERO, None);
+                self.gateway.stats.answered(spec, args, Duration::ZERO, None);
                 shares.write |= matches!(spec.run, Run::Write(_));
                 shares.commands.push(sent);
                 continue;
             } else if spec.name == "auth"
-                && let Err(refusal) = self.auth(now, id, &args)
+                && let Err(refusal) = self.auth(now, id, args)
             {
                 refusal
             } else if acts || !shares.deferred.is_empty() {
-                shares.deferred.push((place, args));
+                shares.deferred.push((place, args.clone()));
                 continue;
             } else {
-                self.plain(now, spec, &args)
+                self.plain(now, spec, args)
             };
-            self.gateway.stats.answered(spec, &args, Duration::ZERO, Some(&reply));
+            self.gateway.stats.answered(spec, args, Duration::ZERO, Some(&reply));
             shares.local.push((place, reply));
         }
         shares

@@ -133,7 +133,7 @@ impl Node {
 
     /// Refused if the node is up: another must not take its place while it may still vote.
     fn replaceable(&self, now: Now, node: NodeId) -> Result<(), Reply> {
-        if node == self.identity.node || self.answers(now, node) {
+        if self.is_there(now, node)? {
             return Err(Reply::err(format!(
                 "ERR node {node} is up: only a node that is lost is replaced; decommission this one"
             )));

@@ -306,9 +306,9 @@ impl Node {
     pub(crate) fn route_within_space(&self, keyspace: &str, spec: &Spec, args: &Args) -> Route {
         let route = self.route_of(keyspace, spec, args);
         let checked = match &route {
-            Route::One(group) => self.has_space_for(*group, spec),
+            Route::One(group) => self.has_space_for(*group, spec, args),
             Route::Many(groups, _) => {
-                groups.iter().try_for_each(|it| self.has_space_for(it.0, spec))
+                groups.iter().try_for_each(|it| self.has_space_for(it.0, spec, args))
             }
             _ => Ok(()),
         };
@@ -435,17 +435,8 @@ impl Node {
     ) {
         let busy = self.gateway.conns.get_mut(&id).and_then(|conn| conn.busy.as_mut());
         let busy = busy.expect("it waits already");
-        // All parts exist before the first is sent, since an answer may come at once. Until it has a number,
-        // a part waits under number 0, which no request has.
-        busy.parts = parts
-            .iter()
-            .map(|(group, keys, _)| Part {
-                group: *group,
-                keys: keys.clone(),
-                op: Some(0),
-                replies: Vec::new(),
-            })
-            .collect();
+        // All parts exist before the first is sent, since an answer may come at once.
+        busy.parts = parts.iter().map(|(to, keys, _)| Part::unsent(*to, keys.clone())).collect();
         for (i, (group, _, operation)) in parts.into_iter().enumerate() {
             let owner = Owner::Conn(id, i);
             let operation = self.with_index(id, group, self.with_caller(id, group, operation));

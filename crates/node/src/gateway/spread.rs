@@ -9,12 +9,14 @@
 //! change hands: that one is walked through, step by step ([`Node::tally_on`]).
 
 use super::finish::batch;
+use super::route::{Route, locate};
 use super::{Owner, Part, What};
 use crate::api::ConnId;
-use crate::catalog::Stray;
+use crate::catalog::{Catalog, Stray};
 use crate::message::GroupId;
 use crate::proposal::Operation;
 use crate::state::Node;
+use alloc::collections::BTreeMap;
 use data::{Run, Spec};
 use protocol::Effects;
 use stdx::{Mutant, Now, Planted, Prng};
@@ -155,6 +157,54 @@ impl Node {
         self.send_parts(now, id, matches!(spec.run, Run::Write(_)), parts, out);
     }
 
+    /// Sends the keys of stale parts of a write to where they are now, as far as the catalog here can say.
+    pub(super) fn spread_anew(&mut self, now: Now, id: ConnId, out: &mut Effects<Node>) {
+        let Some(mut busy) = self.conn(id).busy.take() else { return };
+        for nth in 0..busy.parts.len() {
+            let Some(epoch) = busy.parts[nth].stale else { continue };
+            let (args, keys) = (&busy.commands[0], &busy.parts[nth].keys);
+            let route = match keys.is_empty() {
+                true => Route::Refused(changed()), // A flush has no keys to follow.
+                false if self.catalog().epoch < epoch => Route::Soon,
+                false => places(self.catalog(), &self.gateway.conns[&id].keyspace, args, keys),
+            };
+            let part = &mut busy.parts[nth];
+            let shares = match route {
+                Route::Soon => continue,
+                Route::Many(shares, _) => shares,
+                _ => {
+                    (part.op, part.stale, part.replies) = (None, None, vec![changed()]);
+                    continue;
+                }
+            };
+            // It stays, without replies: requests know their parts by place.
+            (part.op, part.stale) = (None, None);
+            for (group, keys) in shares {
+                let share = Merge::Sum.share(args, &keys);
+                let owner = Owner::Conn(id, busy.parts.len());
+                let op = Some(self.request_soon(now, group, (owner, true, share)));
+                busy.parts.push(Part { op, ..Part::unsent(group, keys) });
+            }
+        }
+        let is_answered = busy.is_answered();
+        self.conn(id).busy = Some(busy);
+        if is_answered {
+            self.complete(now, id, out);
+        }
+    }
+
+    /// The catalog has changed.
+    pub(super) fn spread_all_anew(&mut self, now: Now, out: &mut Effects<Node>) {
+        let spreads = |id: &&ConnId| {
+            self.gateway.conns[id]
+                .busy
+                .as_ref()
+                .is_some_and(|it| matches!(it.what, What::Spread(..)))
+        };
+        let waiting: Vec<_> = self.gateway.waiting.iter().filter(spreads).copied().collect();
+        waiting.into_iter().for_each(|id| self.spread_anew(now, id, out));
+    }
+
     /// A step of a tally is answered: it is added to its part, and the next one is asked for. False if keys have
     /// changed hands since the other parts were asked.
     pub(super) fn tally_on(
@@ -184,8 +234,20 @@ impl Node {
     }
 }
 
-/// What a part hears whose keys are elsewhere by now: nothing was done.
-pub(super) fn changed() -> Reply {
+/// Where the keys live that are at these places of a command.
+fn places(catalog: &Catalog, selected: &str, args: &Args, keys: &[usize]) -> Route {
+    let mut places: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
+    for at in keys {
+        match locate(catalog, selected, args.get(*at)).unwrap_or_else(Route::Refused) {
+            Route::One(group) => places.entry(group).or_default().push(*at),
+            other => return other,
+        }
+    }
+    Route::Many(places.into_iter().collect(), Merge::Sum)
+}
+
+/// What a part hears whose keys cannot be followed: nothing was done.
+fn changed() -> Reply {
     Reply::err("TRYAGAIN keyspaces or their partitions have changed meanwhile")
 }
 

@@ -149,7 +149,7 @@ impl Keys {
             if replies.full() || self.db.has_done_enough() {
                 break;
             }
-            if full && item.may_add() {
+            if full && item.may_add(self.db.edition()) {
                 replies.push(out_of_memory(item));
                 continue;
             }
@@ -182,7 +182,7 @@ impl Keys {
             if replies.full() || begun && enough {
                 break;
             }
-            let reply = match full && item.may_add() {
+            let reply = match full && item.may_add(self.db.edition()) {
                 true => Ok(out_of_memory(item)),
                 false => {
                     item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args))

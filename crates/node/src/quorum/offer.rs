@@ -112,8 +112,8 @@ pub(super) fn sorry(name: &str, key: &[u8], failure: Failure) -> Reply {
         )),
         Failure::Siblings(count) => siblings(key, count),
         Failure::Behind => Reply::err(format!(
-            "BEHIND keyspace {name}: no replica that answers has seen all that the client has; retry later, \
-             or elsewhere"
+            "BEHIND keyspace {name}: no replica that answers has seen all that the client has, or is as new as \
+             the contract demands; retry later, or elsewhere"
         )),
     }
 }

@@ -137,10 +137,10 @@ fn a_transaction_does_not_hide_a_keyspace_that_was_missed() {
     let mut trio = Trio::after(&[]);
     trio.without_the_third(&["KEYSPACE CREATE acct", "SET acct:1 x"]);
     trio.stop_the_catalog();
-    for (beside, error) in [("GET a", "-TRYAGAIN"), ("SET a 1", "-CLUSTERDOWN")] {
+    for beside in ["GET a", "SET a 1"] {
         for line in ["KEYS acct:*", "SCAN 0 MATCH acct:*"] {
             let said = trio.run(2, 1, &["MULTI", beside, line, "EXEC"]);
-            assert!(said.contains(error), "{beside}, {line}: {said}");
+            assert!(said.contains("-CLUSTERDOWN"), "{beside}, {line}: {said}");
         }
     }
     trio.loses = |_| false;

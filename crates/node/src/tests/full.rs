@@ -38,6 +38,23 @@ fn at_the_ceiling_what_adds_is_refused_and_all_else_goes_on() {
     assert_eq!(trio.run(0, 1, &["SET k0 again"]), "+OK", "there is room again");
 }
 
+/// Pending entries may be what fills it.
+#[test]
+fn at_the_ceiling_consumers_and_their_groups_can_be_removed() {
+    let mut trio = Trio::with(1 << 20, ceiling(20_000));
+    trio.run(
+        0,
+        1,
+        &["XGROUP CREATE s g 0 MKSTREAM", "XADD s 1 f v", "XREADGROUP GROUP g c STREAMS s >"],
+    );
+    trio.turns(3_000);
+    fill(&mut trio);
+    assert_eq!(trio.run(0, 1, &["XGROUP CREATE s h 0"]), OOM);
+    assert_eq!(trio.run(0, 1, &["XGROUP CREATECONSUMER s g d"]), OOM);
+    let removals = ["XGROUP SETID s g 0", "XGROUP DELCONSUMER s g c", "XGROUP DESTROY s g"];
+    assert_eq!(trio.run(0, 1, &removals), "+OK :1 :1");
+}
+
 /// The leader decides and the log carries it: replicas with ceilings of their own hold the same all the same.
 #[test]
 fn a_refusal_is_replicated_and_not_judged_by_each_replica() {

@@ -53,6 +53,49 @@ fn who_crashes_is_missed_by_all_and_welcome_again() {
     }
 }
 
+/// The fifth node has been alone for long enough to give all others up.
+fn with_one_cut_off() -> Cluster {
+    let mut cluster = cluster(5, Detector::Swim, Planted::NONE);
+    cluster.sides = vec![(1..=4).map(NodeId).collect(), [NodeId(5)].into()];
+    cluster.pass(40_000);
+    assert!((1..=4).all(|node| !cluster.core(4).answers(cluster.time(), NodeId(node))));
+    cluster
+}
+
+#[test]
+fn after_a_partition_all_are_soon_right_and_nobody_believes_old_deaths_for_long() {
+    let mut cluster = with_one_cut_off();
+    cluster.sides.clear();
+    let (mut wrong, mut slandered) = (0, 0);
+    for _ in 0..15_000 {
+        cluster.pass(1);
+        let misses = |n: usize, most| {
+            (1..=most).any(|of| !cluster.core(n).answers(cluster.time(), NodeId(of)))
+        };
+        wrong += u64::from((0..5).any(|n| misses(n, 5)));
+        slandered += u64::from((0..4).any(|n| misses(n, 4)));
+    }
+    assert!(
+        wrong < 1_700 && slandered < 30,
+        "{wrong} ms, and {slandered} among those who were together"
+    );
+}
+
+#[test]
+fn who_was_cut_off_takes_no_word_that_others_are_lost() {
+    let mut cluster = with_one_cut_off();
+    // One link is slow to come back, and so are the ways around it.
+    cluster.sides = vec![(2..=5).map(NodeId).collect(), [NodeId(1)].into()];
+    cluster.run(4, "SET a 2");
+    for line in ["NODE REPLACE 1 BY 4", "KEYSPACE DROP default WITHOUT 1"] {
+        let said = cluster.says_at(4, line);
+        assert!(said.starts_with("-TRYAGAIN this node has just found others"), "{line}: {said}");
+    }
+    assert!(cluster.says_at(4, "NODE REPLACE 2 BY 4").starts_with("-ERR node 2 is up"));
+    cluster.pass(10_000);
+    assert!(!cluster.says_at(4, "NODE REPLACE 1 BY 4").starts_with("-TRYAGAIN"));
+}
+
 #[test]
 fn a_death_that_is_never_confirmed_is_seen_by_this_test() {
     let mut cluster = cluster(5, Detector::Swim, Planted::one(Mutant::NeverConfirm));

@@ -325,6 +325,21 @@ fn a_bounded_read_lags_by_no_more_than_was_declared() {
     assert!(refused.contains("waits for W=2 replicas at least"), "{refused}");
 }
 
+/// It may have been replaced meanwhile.
+#[test]
+fn an_owner_that_all_writes_wait_for_does_not_vouch_alone_for_long() {
+    let mut trio = Trio::new();
+    trio.turns(1_500);
+    let all = "KEYSPACE CREATE all CONSISTENCY bounded STALENESS 2s REPLICATION quorum N=3 R=1 W=3";
+    assert_eq!(trio.run(0, 1, &[all, "SET all:1 milk"]), "+OK +OK");
+    trio.turns(3_000);
+    trio.cut = Some(NodeId(3));
+    assert_eq!(trio.run(2, 1, &["GET all:1"]), "$4 milk");
+    trio.turns(2_000);
+    assert!(trio.run(2, 1, &["GET all:1"]).starts_with("-BEHIND keyspace all"));
+    assert_eq!(trio.run(0, 1, &["GET all:1"]), "$4 milk");
+}
+
 #[test]
 fn a_start_finds_everything_again_and_the_log_stays_short() {
     let small = |n: u64| Config { snapshot_bytes: 4 << 10, ..config(n) };

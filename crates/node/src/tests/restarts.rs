@@ -280,11 +280,8 @@ fn missing(before: &str, meanwhile: &str) -> Cluster {
 
 #[test]
 fn no_command_makes_an_early_admission_last() {
-    let tricks = [
-        &["ATOLL WITH DEADLINE 1", "NODE LIST"][..],
-        &["RESET"],
-        &["CLIENT PAUSE 100000"],
-    ];
+    let tricks =
+        [&["ATOLL WITH DEADLINE 1", "NODE LIST"][..], &["RESET"], &["CLIENT PAUSE 100000"]];
     for lines in tricks {
         let mut cluster = missing("nopass", "resetpass >secret");
         cluster.start(2);

@@ -13,6 +13,8 @@ use wire::resp::{Args, Reply};
 
 /// A client that had to wait is given no more entries than this at once, unless it said how many.
 const USUAL_COUNT: &str = "1000";
+/// One XREADGROUP hands out no more entries: each takes every replica two microseconds, in which it hears nobody.
+const MOST_AT_ONCE: usize = 1 << 16;
 
 /// A command in its parts.
 #[derive(Clone, Copy, Debug, Default)]
@@ -260,11 +262,14 @@ impl Consumer<'_> {
         let (ids, replies): (Vec<Id>, Vec<Reply>) =
             new.take_while(|(_, it)| self.answer.takes(it)).unzip();
         for id in ids {
-            self.stream.advance(self.group, &mut group, id);
+            self.stream.advance(&mut group, id);
             if acknowledges {
                 let pending = Pending { time: self.now_ms, count: 1, consumer: self.name.into() };
                 self.stream.give(self.group, id, &pending);
             }
+        }
+        if !replies.is_empty() {
+            self.stream.set_group(self.group, group);
         }
         replies
     }
@@ -292,7 +297,9 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
         }
         one?;
     }
-    let (now_ms, most) = (db.cx().now_ms, reading.count.unwrap_or(usize::MAX));
+    let now_ms = db.cx().now_ms;
+    let mut share =
+        if db.view().edition() < Edition::Thirteenth { usize::MAX } else { MOST_AT_ONCE };
     let (mut found, mut left) = (Vec::new(), room_for_entries(&db.view()));
     let mut answer = Answer::new(&db.view());
     for one in reading.each(args) {
@@ -306,6 +313,7 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
                 Ok(()) => {}
             }
         }
+        let most = reading.count.map_or(share, |count| count.min(share));
         let room = if reading.unacknowledged { most } else { db.room_for_pending(group, name) };
         let entries = edit_for(db, key, (group, name), |stream| {
             stream.see(group, name, now_ms);
@@ -321,8 +329,10 @@ pub(super) fn xreadgroup(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Repl
             break; // An empty list would say that nothing is pending.
         }
         let is_full = left.take(db.work(), entries.iter().map(Reply::weight)).is_err();
+        db.work().deliveries(entries.len());
+        share -= entries.len();
         found.push((Reply::bulk(key), Reply::Array(entries)));
-        if is_full {
+        if is_full || share == 0 {
             break; // No error: it has changed something.
         }
     }

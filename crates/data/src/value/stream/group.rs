@@ -176,15 +176,14 @@ impl Stream {
         Some(added.wrapping_sub(read).cast_signed())
     }
 
-    /// A group has read an entry behind all that it had read before.
-    pub fn advance(&mut self, name: &[u8], group: &mut Progress, id: Id) {
+    /// A group has read an entry behind all that it had read before. [`Stream::set_group`] stores that.
+    pub fn advance(&self, group: &mut Progress, id: Id) {
         group.read = match group.read {
             Some(read) if !self.has_gaps(id) => Some(read.wrapping_add(1)),
             read if self.head().added == 0 => read,
             _ => self.count_upto(id),
         };
         group.last = id;
-        self.set_group(name, *group);
     }
 
     pub(super) fn check_group(&self, group: &[u8]) {
