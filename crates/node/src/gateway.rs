@@ -322,7 +322,9 @@ pub(crate) struct Part {
     pub(crate) keys: Vec<usize>,
     /// The request, until it is answered.
     pub(crate) op: Option<u64>,
-    /// Its keys are elsewhere, and the catalog of this epoch says so: they are yet to be sent there.
+    /// It has done nothing, since its keys are elsewhere.
+    pub(crate) is_void: bool,
+    /// Those are yet to be sent where the catalog of this epoch says.
     pub(crate) stale: Option<u64>,
     pub(crate) replies: Vec<Reply>,
 }
@@ -330,7 +332,7 @@ pub(crate) struct Part {
 impl Part {
     /// Until it has a request, it waits under number 0, which none has.
     fn unsent(group: GroupId, keys: Vec<usize>) -> Part {
-        Part { group, keys, op: Some(0), stale: None, replies: Vec::new() }
+        Part { group, keys, op: Some(0), is_void: false, stale: None, replies: Vec::new() }
     }
 }
 

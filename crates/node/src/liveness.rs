@@ -127,14 +127,19 @@ impl Node {
         }
     }
 
-    /// A packet of a peer has come.
+    /// A packet of a peer has come; it `is_back` if none had for long.
     #[inline]
-    pub(crate) fn hear_of_life(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
+    pub(crate) fn hear_of_life(
+        &mut self,
+        now: Now,
+        (node, is_back): (NodeId, bool),
+        out: &mut Effects<Node>,
+    ) {
         if self.liveness.doubted.is_empty() || !self.is_dead(node) {
             return;
         }
         let dead = self.liveness.doubted.keys().filter(|it| self.is_dead(**it)).count();
-        if 2 * dead >= self.cluster.nodes.len() {
+        if 2 * dead >= self.cluster.nodes.len() && is_back {
             self.liveness.rejoined = Some(now.mono);
         }
         self.remind(now, node, out);

@@ -222,7 +222,7 @@ impl Node {
         if reborn || back {
             self.greet(now, from, out);
         }
-        self.hear_of_life(now, from, out);
+        self.hear_of_life(now, (from, back), out);
     }
 
     /// A voter asks for a pre-vote. A quiet follower would grant it, though its leader's node is heard: one bad link

@@ -107,6 +107,8 @@ impl Node {
             let was_in = core::mem::replace(&mut conn.authenticated, is_open);
             if was_in && !is_open && *had == Early::Served {
                 self.throw_out(*id, out);
+            } else if was_in != is_open {
+                self.gateway.ready.push_back(*id); // The machine is to hear who is a stranger.
             }
         }
         if self.may_misjudge() {

@@ -118,7 +118,7 @@ impl Node {
             matches!(busy.what, What::Decide { .. } | What::Gone { .. } | What::Known { .. });
         let mut group = busy.parts.first().map_or(0, |part| part.group);
         let mut open = None;
-        for part in &busy.parts {
+        for part in busy.parts.iter().filter(|it| !it.is_void) {
             let Some(op) = part.op.and_then(|number| self.forget(number)) else {
                 sent = true; // Answered: if it was a write, it was done.
                 continue;
@@ -142,7 +142,11 @@ impl Node {
             self.gateway.ready.push_back(id);
             return;
         }
-        let reason = self.why_late(now, &busy.what, group, open.as_ref());
+        let stale = busy.parts.iter().find_map(|it| it.stale).filter(|_| open.is_none());
+        let reason = match stale {
+            Some(epoch) => self.why_late(now, &What::Epoch { epoch, fresh: false }, 0, None),
+            None => self.why_late(now, &busy.what, group, open.as_ref()),
+        };
         let atomic = matches!(busy.what, What::Exec { .. });
         let lenient = self.config.planted.is(Mutant::NoQuorumOnTimeout);
         let any_write = !matches!(

@@ -162,7 +162,8 @@ impl Node {
         let reads = |args: &Args| {
             data::lookup(args.name()).is_some_and(|spec| matches!(spec.run, Run::Read(_)))
         };
-        if busy.parts.len() == 1 || busy.commands.iter().all(reads) {
+        let spreads = matches!(busy.what, What::Spread(..));
+        if !spreads || busy.parts.len() == 1 || busy.commands.iter().all(reads) {
             busy.what = What::Epoch { epoch, fresh: false };
             busy.said.take().into_iter().for_each(|said| busy.commands = vec![*said]);
             conn.tracking.iter_mut().for_each(Tracking::again);
@@ -175,7 +176,8 @@ impl Node {
             return;
         }
         // Of several parts this one did nothing, and the others stand.
-        (busy.parts[part].op, busy.parts[part].stale) = (Some(0), Some(epoch));
+        let part = &mut busy.parts[part];
+        (part.op, part.is_void, part.stale) = (Some(0), true, Some(epoch));
         self.gateway.waiting.insert(id);
         self.spread_anew(now, id, out);
     }
@@ -204,7 +206,7 @@ impl Node {
                 let order = self.quorums.order(busy.parts.iter().map(|part| part.group));
                 let parts = (&busy.parts[..], busy.writes(), order);
                 let reply = merge.reply(parts, &mut self.rng, self.config.planted);
-                conn.demand_evidence(busy.parts.len());
+                conn.demand_evidence(busy.parts.iter().filter(|it| !it.is_void).count());
                 conn.reply_with_evidence(0, &reply);
             }
             What::Watch => {

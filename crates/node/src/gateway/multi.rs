@@ -259,13 +259,14 @@ impl Node {
             }
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
-        let user = self.conn(id).user.clone();
+        let (user, early) = (self.conn(id).user.clone(), self.gateway.early.get(&id).copied());
         let Shares { local, deferred, commands, write } = self.divide(now, id, &multi, sent);
         let seen = watches.iter().map(|watch| watch.seen.clone()).collect();
         let sent = commands.len();
         let operation = Operation::Batch(vec![Item::Exec { watches: seen, commands }]);
         let asked = group.map(|group| (group, self.with_caller(id, group, operation)));
         self.conn(id).user = user; // So far AUTH has only said whose rights count behind it.
+        self.gateway.early.extend(early.map(|it| (id, it)));
         let Some((group, operation)) = asked else {
             let reply = self.executed(now, id, Vec::new(), (local, deferred), out);
             self.conn(id).reply(&reply);

@@ -10,7 +10,7 @@
 
 use super::finish::batch;
 use super::route::{Route, locate};
-use super::{Owner, Part, What};
+use super::{Busy, Owner, Part, What};
 use crate::api::ConnId;
 use crate::catalog::{Catalog, Stray};
 use crate::message::GroupId;
@@ -168,19 +168,21 @@ impl Node {
                 false if self.catalog().epoch < epoch => Route::Soon,
                 false => places(self.catalog(), &self.gateway.conns[&id].keyspace, args, keys),
             };
-            let part = &mut busy.parts[nth];
+            let may_go =
+                |(group, _): &(GroupId, _)| busy.said.is_none() || self.quorums.holds(*group);
             let shares = match route {
                 Route::Soon => continue,
-                Route::Many(shares, _) => shares,
+                Route::Many(shares, _) if shares.iter().all(may_go) => shares,
                 _ => {
+                    let part = &mut busy.parts[nth];
                     (part.op, part.stale, part.replies) = (None, None, vec![changed()]);
                     continue;
                 }
             };
             // It stays, without replies: requests know their parts by place.
-            (part.op, part.stale) = (None, None);
+            (busy.parts[nth].op, busy.parts[nth].stale) = (None, None);
             for (group, keys) in shares {
-                let share = Merge::Sum.share(args, &keys);
+                let share = self.with_index(id, group, busy.share(&keys));
                 let owner = Owner::Conn(id, busy.parts.len());
                 let op = Some(self.request_soon(now, group, (owner, true, share)));
                 busy.parts.push(Part { op, ..Part::unsent(group, keys) });
@@ -231,6 +233,16 @@ impl Node {
         }
         self.conn(id).busy = Some(busy);
         same
+    }
+}
+
+impl Busy {
+    /// Its command for the keys at these places, with what the client has said before it.
+    fn share(&self, keys: &[usize]) -> Operation {
+        let command = &self.commands[0];
+        let said = self.said.as_deref().unwrap_or(command);
+        let head = said.iter().take(said.len() - command.len() + 1);
+        batch(&[head.chain(keys.iter().map(|at| command.get(*at))).collect()])
     }
 }
 

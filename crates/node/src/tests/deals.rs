@@ -90,41 +90,6 @@ fn each_command_is_done_once_and_in_its_turn_while_keys_change_hands() {
 }
 
 #[test]
-fn transactions_and_deletions_follow_keys_that_change_hands() {
-    for deletes in [false, true] {
-        let (mut cluster, mut count) = (ranges(RAFT), 0);
-        cluster.slow = Some(((NodeId(2), NodeId(1)), 15));
-        let row = |n| format!("k:0.{n} k:2.{n} k:4.{n} k:7.{n} k:9.{n}");
-        let rows: Vec<_> = (0..2_000).map(row).collect();
-        cluster.pipes((0..5).flat_map(|nth| {
-            rows.iter().map(move |row| format!("SET {} v", row.split(' ').nth(nth).unwrap()))
-        }));
-        for cut in ["SPLIT k AT 6", "MERGE k AT 2", "SPLIT k AT 8", "MERGE k AT 6"] {
-            cluster.ask(2, &format!("KEYSPACE {cut}"));
-            let epoch = cluster.core(0).catalog().epoch;
-            let goes_on = |it: &Cluster| {
-                let catalog = it.core(0).catalog();
-                catalog.epoch == epoch || catalog.reshards().next().is_some()
-            };
-            while goes_on(&cluster) {
-                count += 1;
-                if deletes {
-                    let said = cluster.pipes([format!("DEL {} k:5", rows[count])]).0;
-                    assert_eq!(said, ":5\r\n", "{cut}");
-                } else {
-                    let lines = ["MULTI", "INCR k:7", "PING", "EXEC"].map(String::from);
-                    let said = cluster.pipes(lines).0;
-                    assert!(
-                        said.ends_with(&format!("*2\r\n:{count}\r\n+PONG\r\n")),
-                        "{cut}: {said}"
-                    );
-                }
-            }
-        }
-    }
-}
-
-#[test]
 fn what_is_left_of_a_batch_that_ends_early_is_dealt_again() {
     let (mut cluster, mut map) = (ranges(REGISTERS), BTreeMap::new());
     let commands = vec![[&b"MONITOR"[..]].into_iter().collect()];

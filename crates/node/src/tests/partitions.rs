@@ -1,7 +1,9 @@
 //! Keyspaces of several partitions: what commands mean there, through any node.
 
 use super::Trio;
+use crate::ConnId;
 use alloc::collections::BTreeSet;
+use stdx::NodeId;
 use wire::resp::Args;
 
 const SCHEMES: [&str; 5] =
@@ -80,7 +82,7 @@ impl Trio {
     pub(super) fn scan(&mut self, n: usize, cursor: &str, count: usize) -> (String, Vec<String>) {
         let (count, words) = (count.to_string(), ["SCAN", cursor, "COUNT"]);
         let args: Args = words.into_iter().chain([count.as_str()]).map(str::as_bytes).collect();
-        let said = self.run_all(n, crate::ConnId(1), vec![args]);
+        let said = self.run_all(n, ConnId(1), vec![args]);
         let mut words = said.split(' ').filter(|word| !word.starts_with(['$', '*']));
         let next = words.next().expect("a cursor").to_string();
         (next, words.map(String::from).collect())
@@ -186,11 +188,7 @@ fn a_run_of_like_commands_ends_where_a_key_lives_elsewhere() {
     trio.run(0, 1, &["KEYSPACE CREATE one", "KEYSPACE CREATE many PARTITIONS 4"]);
     let prefixes = ["one:", "", "many:", "none:", "one:"];
     let keys: Vec<String> = (0..60).map(|n| format!("{}{n}", prefixes[n / 12])).collect();
-    trio.run_all(
-        0,
-        crate::ConnId(1),
-        keys.iter().map(|key| ["SET", key, "v"].iter().collect()).collect(),
-    );
+    trio.run_all(0, ConnId(1), keys.iter().map(|key| ["SET", key, "v"].iter().collect()).collect());
     for key in keys {
         assert_eq!(trio.run(1, 1, &[&format!("GET {key}")]), "$1 v", "{key}");
     }
@@ -208,4 +206,44 @@ fn a_run_of_reads_ends_at_a_write_of_the_same_shape() {
     let replies = trio.run(0, 1, &["GET n", "GET n", "GET n", "INCR n", "GET n"]);
     assert_eq!(replies, "$1 1 $1 1 $1 1 :2 $1 2");
     assert_eq!(trio.run(1, 1, &["GET n"]), "$1 2");
+}
+
+/// The third node takes `k:h` and `k:z` for neighbours, and does not hear better.
+fn with_a_missed_split() -> Trio {
+    let create = "KEYSPACE CREATE k PARTITIONS 2 PARTITION BY range AT g";
+    let mut trio = Trio::after(&[create, "SET k:a 1", "SET k:h 1", "SET k:z 1"]);
+    trio.without_the_third(&["KEYSPACE SPLIT k AT m"]);
+    trio.cut = Some(NodeId(3));
+    trio.turns(2_000);
+    trio.cut = None;
+    trio.stop_the_catalog();
+    trio
+}
+
+#[test]
+fn what_is_under_way_follows_keys_that_have_changed_hands() {
+    for (lines, expected) in [
+        (&["DEL k:a k:h k:y k:z", "EXISTS k:a k:h k:z"][..], ":3 :0"),
+        (&["MULTI", "INCR k:z", "PING", "EXEC", "GET k:z"], "*2 :2 +PONG $1 2"),
+        (&["WATCH k:a k:z"], "+OK"),
+    ] {
+        let mut trio = with_a_missed_split();
+        trio.commands(2, 1, lines);
+        trio.turns(300);
+        assert!(trio.nodes[2].0.core().gateway.waiting.contains(&ConnId(1)), "{lines:?}");
+        trio.loses = |_| false;
+        trio.turns(3_000);
+        let said = trio.given(2, 1);
+        assert!(said.ends_with(expected), "{lines:?}: {said}");
+    }
+}
+
+#[test]
+fn a_deletion_that_cannot_follow_its_keys_says_whether_it_has_begun() {
+    let mut trio = with_a_missed_split();
+    let said = trio.run(2, 1, &["DEL k:a k:z"]);
+    assert!(said.starts_with("-UNKNOWN") && said.contains("catalog"), "{said}");
+    let said = trio.run(2, 1, &["MULTI", "DEL k:z", "EXEC"]);
+    assert!(said.contains("-CLUSTERDOWN"), "{said}");
+    assert_eq!(trio.run(0, 1, &["EXISTS k:a", "EXISTS k:z"]), ":0 :1");
 }

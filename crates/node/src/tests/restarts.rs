@@ -270,6 +270,7 @@ fn who_comes_early_needs_the_password_that_was_set_meanwhile() {
 fn missing(before: &str, meanwhile: &str) -> Cluster {
     let mut cluster = Cluster::new(3, planted(Planted::NONE));
     cluster.pass(3_000);
+    cluster.does("ACL SETUSER low on >pw ~* +@all");
     cluster.does(&format!("ACL SETUSER default {before}"));
     cluster.pass(1_000);
     cluster.stop(2);
@@ -300,6 +301,9 @@ fn who_was_served_by_an_old_catalog_goes_when_news_come_late() {
     (0..2).for_each(|n| cluster.crash(n));
     cluster.start(2);
     assert_eq!(cluster.says_at(2, "AUTH default anything"), "+OK");
+    cluster.ask_all(2, &["MULTI", "AUTH low pw", "SET a 1", "EXEC"]);
+    cluster.pass(8_000);
+    assert!(cluster.heard[2].contains("+QUEUED\r\n-CLUSTERDOWN"), "{}", cluster.heard[2]);
     assert!(cluster.says_at(2, "SUBSCRIBE news").contains("subscribe"));
     cluster.start(0);
     cluster.pass(5_000);
