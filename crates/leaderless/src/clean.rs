@@ -68,12 +68,12 @@ impl Leaderless {
     }
 
     /// Looks at some more keys.
-    pub(crate) fn go_on_cleaning(&mut self, now: Now) {
+    pub(crate) fn go_on_cleaning(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         assert!(self.cleaning.is_some(), "nothing to clean");
         for _ in 0..KEYS {
             let settled = self.settle_next();
             let expired = self.trusts_clock && self.expire_next(now);
-            let buried = self.bury_next();
+            let buried = self.bury_next(out);
             if !settled && !expired && !buried {
                 self.cleaning = None;
                 return;
@@ -102,7 +102,7 @@ impl Leaderless {
     }
 
     /// Looks at the next tombstone; false if there is none left.
-    fn bury_next(&mut self) -> bool {
+    fn bury_next(&mut self, out: &mut Effects<Leaderless>) -> bool {
         if self.config.gives && !self.config.planted.is(Mutant::BuryWhileGiving) {
             return false;
         }
@@ -120,6 +120,9 @@ impl Leaderless {
         self.table.bury(&place, seen, before);
         *last = Some(place.clone());
         self.drop_empty(&place);
+        if self.table.held(&place).is_none() {
+            self.write_burial(place, out);
+        }
         true
     }
 }

@@ -62,6 +62,16 @@ impl Leaderless {
         self.log.dropped(last);
     }
 
+    /// Says that a key is kept no more. Nothing rests on that, so no read waits for it; but a start replays what was
+    /// released too, as long as others need that part of the log, and would hold all tombstones of it at once.
+    pub(crate) fn write_burial(&mut self, place: Place, out: &mut Effects<Leaderless>) {
+        let (at, record) =
+            (out.reached(), Record::Key { key: place.1.clone(), known: Known::default() });
+        self.log.wrote(at, Some(Thing::Key(place)), &record);
+        self.log.forget(Some(at));
+        out.persist(record);
+    }
+
     /// Persists the clock.
     pub(crate) fn write_clock(&mut self, out: &mut Effects<Leaderless>) {
         let (seen, given) = (self.table.clock.all().clone(), self.counter.written);

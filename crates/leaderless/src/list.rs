@@ -173,10 +173,14 @@ impl Leaderless {
         for at in named.into_iter().filter(|(hash, _)| (first..=last).contains(hash)) {
             all.entry(at).or_insert_with_key(|(_, key)| {
                 let mut together = Known::default();
+                let named = lists.iter().filter_map(|(_, keys)| keys.get(key));
+                let dots = named.flat_map(|known| known.standing.keys().copied());
                 for (clock, keys) in &lists {
-                    // An owner that does not name a key knows of it what its clock says.
+                    // An owner knows of a key what its clock says, too. That may be long, and only these dots matter.
                     let mut known = keys.get(key).cloned().unwrap_or_default();
-                    known.seen.merge(clock);
+                    dots.clone()
+                        .filter(|dot| clock.contains(*dot))
+                        .for_each(|dot| known.seen.insert(dot));
                     together.merge(&known);
                 }
                 together

@@ -172,7 +172,7 @@ impl Leaderless {
             match timer {
                 Timer::Handoff => self.hand_off(now, out),
                 Timer::Sweep => self.sweep_due(now, out),
-                Timer::Clean => self.go_on_cleaning(now),
+                Timer::Clean => self.go_on_cleaning(now, out),
             }
         }
     }

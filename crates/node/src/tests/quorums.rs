@@ -341,6 +341,23 @@ fn an_owner_that_all_writes_wait_for_does_not_vouch_alone_for_long() {
 }
 
 #[test]
+fn tombstones_that_were_gone_are_not_back_after_a_start() {
+    let mut trio = Trio::new();
+    trio.turns(1_500);
+    assert_eq!(trio.run(0, 1, &[CART]), "+OK");
+    for key in 0..100 {
+        trio.run(0, 1, &[&format!("SET cart:{key} v"), &format!("DEL cart:{key}")]);
+    }
+    let graves = |trio: &Trio| trio.counts(0).tombstones;
+    assert!(graves(&trio) > 0);
+    trio.turns(30_000);
+    assert_eq!(graves(&trio), 0);
+    let own = trio.disk(0);
+    trio.start_as(0, own, crate::LEVEL);
+    assert_eq!(graves(&trio), 0);
+}
+
+#[test]
 fn a_start_finds_everything_again_and_the_log_stays_short() {
     let small = |n: u64| Config { snapshot_bytes: 4 << 10, ..config(n) };
     let mut trio = Trio::with(16 << 10, small);
