@@ -13,13 +13,14 @@
 //! answers.
 
 use crate::api::{Config, Detector};
-use crate::catalog::{Registered, Standing as Belongs};
+use crate::catalog::{CATALOG_GROUP, Registered, Standing as Belongs};
 use crate::group::Scratch;
 use crate::message::Content;
 use crate::peers::ALIVE;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use gossip::{Gossip, Output, Phi, Request, Standing, Swim};
+use protocol::quorum::majority;
 use protocol::{Effects, Input, Protocol};
 use stdx::{Duration, Instant, NodeId, NodeSet, Now};
 use wire::resp::Reply;
@@ -37,11 +38,13 @@ pub(crate) struct Liveness {
     doubted: BTreeMap<NodeId, Instant>,
     /// Who was heard though given up, and when it was told so last.
     reminded: BTreeMap<NodeId, Instant>,
-    /// When this node last heard one of a majority that it had given up: it was cut off, most likely.
-    rejoined: Option<Instant>,
-    /// The last step, and the last that ended a sleep.
+    /// When this node last looked whether it hears a majority, and when it last found that it does not.
+    looked: Instant,
+    apart: Option<Instant>,
+    /// The last step; the last that ended a sleep; the last before which it has slept or was cut off.
     stepped: Instant,
     woke: Instant,
+    listens: Instant,
 }
 
 impl Node {
@@ -127,22 +130,39 @@ impl Node {
         }
     }
 
-    /// A packet of a peer has come; it `is_back` if none had for long.
+    /// A packet of a peer has come.
     #[inline]
-    pub(crate) fn hear_of_life(
-        &mut self,
-        now: Now,
-        (node, is_back): (NodeId, bool),
-        out: &mut Effects<Node>,
-    ) {
-        if self.liveness.doubted.is_empty() || !self.is_dead(node) {
-            return;
+    pub(crate) fn hear_of_life(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
+        if !self.liveness.doubted.is_empty() && self.is_dead(node) {
+            self.remind(now, node, out);
         }
-        let dead = self.liveness.doubted.keys().filter(|it| self.is_dead(**it)).count();
-        if 2 * dead >= self.cluster.nodes.len() && is_back {
-            self.liveness.rejoined = Some(now.mono);
+    }
+
+    /// Whether no majority of the catalog's voters was heard lately: others are not silent then, this node is cut off.
+    fn is_apart(&self, now: Now) -> bool {
+        let voters = self.groups[&CATALOG_GROUP].raft.voters();
+        let is_heard = |it| it == self.identity.node || self.alive.is_heard(now, it, self.lately());
+        voters.iter().filter(|it| is_heard(*it)).count() < majority(voters.len())
+    }
+
+    /// The same, and not only since it has just started or woken.
+    pub(crate) fn is_apart_for_long(&self, now: Now) -> bool {
+        self.is_apart(now) && now.mono.since(self.liveness.woke) >= self.lately()
+    }
+
+    /// In each heartbeat. Time in which this node is cut off counts against nobody, as that in which it sleeps.
+    pub(crate) fn discount_isolation(&mut self, now: Now) {
+        let pause = now.mono.since(core::mem::replace(&mut self.liveness.looked, now.mono));
+        if self.is_apart(now) {
+            self.liveness.apart = Some(now.mono);
+            self.discount(now, pause.min(self.config.heartbeat));
         }
-        self.remind(now, node, out);
+    }
+
+    fn discount(&mut self, now: Now, pause: Duration) {
+        self.liveness.listens = now.mono;
+        let later = |since: &mut Instant| *since = now.mono.min(*since + pause);
+        self.liveness.doubted.values_mut().for_each(later);
     }
 
     /// Tells a node that it was given up, once in an interval: one that is deaf speaks on and never contradicts.
@@ -163,9 +183,9 @@ impl Node {
             || self.answers(now, node)
             || self.alive.is_heard(now, node, self.lately());
         let is_fresh = |since: Instant| now.mono.since(since) < self.lately() * 2;
-        if !is_there && self.liveness.rejoined.is_some_and(is_fresh) {
+        if !is_there && self.liveness.apart.is_some_and(is_fresh) {
             return Err(Reply::err(format!(
-                "TRYAGAIN this node has just found others again, and cannot say yet whether node {node} is lost"
+                "TRYAGAIN this node was cut off a moment ago, and cannot say yet whether node {node} is lost"
             )));
         }
         Ok(is_there)
@@ -208,9 +228,9 @@ impl Node {
     /// and could have heard nobody. Doubts do not begin anew, or one that often pauses would never give anybody up.
     pub(crate) fn discount_sleep(&mut self, now: Now) {
         let pause = now.mono.since(core::mem::replace(&mut self.liveness.stepped, now.mono));
-        if pause > self.lately() {
+        if pause > self.lately() || self.steps == 1 {
             self.liveness.woke = now.mono;
-            self.liveness.doubted.values_mut().for_each(|since| *since = *since + pause);
+            self.discount(now, pause);
         }
     }
 
@@ -221,7 +241,7 @@ impl Node {
             (Some(standing), _) if standing.may_live() => Duration::ZERO,
             // Whoever speaks to this node is not lost, whatever others say.
             (Some(_), Some(since)) => unheard.min(now.mono.since(*since)),
-            _ => unheard.min(now.mono.since(self.liveness.woke)),
+            _ => unheard.min(now.mono.since(self.liveness.listens)),
         }
     }
 

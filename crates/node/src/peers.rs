@@ -222,7 +222,7 @@ impl Node {
         if reborn || back {
             self.greet(now, from, out);
         }
-        self.hear_of_life(now, (from, back), out);
+        self.hear_of_life(now, from, out);
     }
 
     /// A voter asks for a pre-vote. A quiet follower would grant it, though its leader's node is heard: one bad link
@@ -303,6 +303,7 @@ impl Node {
 
     /// Says to those who listen, and were told nothing else, that this node lives; notes which leader does not.
     pub(crate) fn alive(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.discount_isolation(now);
         let (me, interval) = (self.identity.node, self.config.heartbeat);
         let speaks = self.config.level;
         let peers = if speaks > 0 { self.cluster.nodes.others(me) } else { Vec::new() };

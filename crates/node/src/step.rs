@@ -45,7 +45,7 @@ impl Protocol for Node {
             Input::Request(Request::Ended { conn }) => self.ended(conn, out),
             Input::Request(Request::Closed { conn }) => self.closed(conn, out),
             Input::Request(Request::Dismissed) => self.dismissed(out),
-            Input::Request(Request::Unwanted) => self.unwanted(out),
+            Input::Request(Request::Unwanted) => self.unwanted(now, out),
             Input::Request(Request::Resign) => self.resign(now, out),
             Input::Request(Request::Drain) => self.drain(now, out),
             Input::Request(Request::Vacate { before }) => self.vacate(now, before, out),

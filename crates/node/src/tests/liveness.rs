@@ -53,18 +53,21 @@ fn who_crashes_is_missed_by_all_and_welcome_again() {
     }
 }
 
-/// The fifth node has been alone for long enough to give all others up.
-fn with_one_cut_off() -> Cluster {
+/// The fifth node has been alone for long enough to give so many others up.
+fn with_one_cut_off(dead: usize) -> Cluster {
     let mut cluster = cluster(5, Detector::Swim, Planted::NONE);
     cluster.sides = vec![(1..=4).map(NodeId).collect(), [NodeId(5)].into()];
-    cluster.pass(40_000);
-    assert!((1..=4).all(|node| !cluster.core(4).answers(cluster.time(), NodeId(node))));
+    let is_time = |it: &Cluster| (0..4).filter(|n| it.core(4).is_dead(id(*n))).count() >= dead;
+    assert!((0..60_000).any(|_| {
+        cluster.pass(1);
+        is_time(&cluster)
+    }));
     cluster
 }
 
 #[test]
 fn after_a_partition_all_are_soon_right_and_nobody_believes_old_deaths_for_long() {
-    let mut cluster = with_one_cut_off();
+    let mut cluster = with_one_cut_off(4);
     cluster.sides.clear();
     let (mut wrong, mut slandered) = (0, 0);
     for _ in 0..15_000 {
@@ -83,17 +86,40 @@ fn after_a_partition_all_are_soon_right_and_nobody_believes_old_deaths_for_long(
 
 #[test]
 fn who_was_cut_off_takes_no_word_that_others_are_lost() {
-    let mut cluster = with_one_cut_off();
-    // One link is slow to come back, and so are the ways around it.
-    cluster.sides = vec![(2..=5).map(NodeId).collect(), [NodeId(1)].into()];
-    cluster.run(4, "SET a 2");
-    for line in ["NODE REPLACE 1 BY 4", "KEYSPACE DROP default WITHOUT 1"] {
-        let said = cluster.says_at(4, line);
-        assert!(said.starts_with("-TRYAGAIN this node has just found others"), "{line}: {said}");
+    for dead in [1, 4] {
+        let mut cluster = with_one_cut_off(dead);
+        let late = (0..4).map(id).find(|it| cluster.core(4).is_dead(*it)).unwrap();
+        let other = late.0 % 4 + 1;
+        // One link is slow to come back, and so are the ways around it.
+        cluster.sides = vec![(0..5).map(id).filter(|it| *it != late).collect(), [late].into()];
+        cluster.run(4, "SET a 2");
+        let replace = format!("NODE REPLACE {late} BY {other}");
+        for line in [&replace, &format!("KEYSPACE DROP default WITHOUT {late}")] {
+            let said = cluster.says_at(4, line);
+            assert!(said.starts_with("-TRYAGAIN this node was cut off"), "{line}: {said}");
+        }
+        cluster.pass(10_000);
+        assert!(!cluster.says_at(4, &replace).starts_with("-TRYAGAIN"));
     }
-    assert!(cluster.says_at(4, "NODE REPLACE 2 BY 4").starts_with("-ERR node 2 is up"));
-    cluster.pass(10_000);
-    assert!(!cluster.says_at(4, "NODE REPLACE 1 BY 4").starts_with("-TRYAGAIN"));
+}
+
+#[test]
+fn time_in_which_a_node_was_cut_off_counts_against_nobody() {
+    let mut cluster = with_one_cut_off(4);
+    cluster.pass(60_000);
+    let (mut core, now) = (cluster.core(4).clone(), cluster.time());
+    assert!((0..4).all(|n| core.silence(now, id(n)) < Duration::from_secs(4)));
+}
+
+#[test]
+fn a_founder_that_is_unwanted_ends_only_if_it_hears_no_majority() {
+    let mut cluster = with_one_cut_off(1);
+    for n in [0, 4] {
+        cluster.nodes[n].as_mut().unwrap().0.request(Request::Unwanted).unwrap();
+    }
+    cluster.pass(10);
+    let stops = cluster.told.iter().filter(|(_, it)| matches!(it, Output::Stop(_)));
+    assert_eq!(stops.map(|(n, _)| *n).collect::<Vec<_>>(), [4]);
 }
 
 #[test]
