@@ -83,7 +83,7 @@ impl Leaderless {
     }
 
     /// Frees the next value that has expired; false if there is none left. It takes no record: after a start the value
-    /// expires again, or is back if the clock was wrong.
+    /// expires again, or is back if the clock was wrong and it is not buried yet.
     fn expire_next(&mut self, now: Now) -> bool {
         let Some(place) = self.table.expire(now.wall) else { return false };
         let held = self.table.held(&place).expect("its tombstone stands");

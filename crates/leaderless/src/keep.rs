@@ -62,7 +62,7 @@ impl Leaderless {
         self.log.dropped(last);
     }
 
-    /// Says that a key is kept no more. Nothing rests on that, so no read waits for it; but a start replays what was
+    /// Says that a key is kept no more. No answer rests on that; but a start replays what was
     /// released too, as long as others need that part of the log, and would hold all tombstones of it at once.
     pub(crate) fn write_burial(&mut self, place: Place, out: &mut Effects<Leaderless>) {
         let (at, record) =

@@ -60,6 +60,8 @@ pub enum Request {
     Dismissed,
     /// At a peer's address runs a cluster of this name that has no such node.
     Unwanted,
+    /// The same, but it had one and has struck that out. This node does not know its own cluster's number to compare.
+    Former,
     /// The node is about to be stopped: others are to lead what it leads ([`crate::Node::is_resigning`]).
     Resign,
     /// No more commands will come: clients that wait for an element are told to go elsewhere.

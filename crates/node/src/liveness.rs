@@ -182,10 +182,11 @@ impl Node {
         let is_there = node == self.identity.node
             || self.answers(now, node)
             || self.alive.is_heard(now, node, self.lately());
-        let is_fresh = |since: Instant| now.mono.since(since) < self.lately() * 2;
+        let is_fresh = |since: Instant| now.mono.since(since) < self.lately() * 4; // Links come back one by one.
         if !is_there && self.liveness.apart.is_some_and(is_fresh) {
             return Err(Reply::err(format!(
-                "TRYAGAIN this node was cut off a moment ago, and cannot say yet whether node {node} is lost"
+                "TRYAGAIN this node was cut off a moment ago, or still is, and cannot say whether node {node} is \
+                 lost: ask later, or another node"
             )));
         }
         Ok(is_there)

@@ -110,23 +110,30 @@ impl Node {
 
     /// Founders that were struck out and emptied, or were added to the list later, would found a second cluster beside
     /// the first. It stays at level 0 for want of the founder who says so; one that has met all its own goes on.
-    /// One that was struck out before it knew the cluster's number cannot be told so: it ends if it hears no majority.
     /// Nothing is noted: this may be a mix-up.
-    pub(crate) fn unwanted(&mut self, now: Now, out: &mut Effects<Node>) {
-        let (node, cluster) = (self.identity.node, &self.config.cluster);
-        if self.level > 0 && self.cluster.nodes.cluster().is_none() && self.is_apart_for_long(now) {
-            let why = format!(
-                "cluster {cluster} runs at a founder's address, and has no node {node}, which hears no majority \
-                 either: it was taken out while it was away. To join again, empty the folder, take `node` and \
-                 `[[join]]` out of the configuration, and say `atoll node join`. Else compare `[[join]]` of all \
-                 founders"
-            );
-            self.stop(Output::Stop(why), out);
-        } else if self.level == 0 && !self.config.members.is_empty() {
+    pub(crate) fn unwanted(&mut self, out: &mut Effects<Node>) {
+        if self.level == 0 && !self.config.members.is_empty() {
+            let (node, cluster) = (self.identity.node, &self.config.cluster);
             let why = format!(
                 "cluster {cluster} runs at a founder's address, and has no node {node}: it is not founded again. To \
                  join it, empty the folder (what was written here is not there), take `node` and `[[join]]` out of \
                  the configuration, and say `atoll node join`. Else compare `cluster` and `[[join]]` of all founders"
+            );
+            self.stop(Output::Stop(why), out);
+        }
+    }
+
+    /// A founder that was struck out before it had heard the cluster's number cannot be sure that it is meant. If it
+    /// hears no majority either it ends, or it would acknowledge sloppy writes that nobody ever gets.
+    pub(crate) fn former(&mut self, now: Now, out: &mut Effects<Node>) {
+        if self.level == 0 {
+            self.unwanted(out);
+        } else if self.is_apart_for_long(now) {
+            let (node, cluster) = (self.identity.node, &self.config.cluster);
+            let why = format!(
+                "cluster {cluster} at a founder's address has taken out its node {node}, and this one hears no \
+                 majority. If `atoll node list` there shows your cluster, this node was taken out while it was away \
+                 (docs/nodes.md); else two clusters have one name: compare `[[join]]`. The folder is as it was"
             );
             self.stop(Output::Stop(why), out);
         }

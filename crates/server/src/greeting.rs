@@ -28,6 +28,8 @@ pub(crate) enum Greeting {
     Dismissed,
     /// The dialer is no node of this cluster, as far as is known. It may be of another one of that name.
     Unwanted,
+    /// The same, of a cluster that has a number and has struck out a node of the dialer's.
+    Former,
 }
 
 wire_enum!(Greeting, version 1 {
@@ -36,6 +38,7 @@ wire_enum!(Greeting, version 1 {
     3 => Refused { reason },
     4 => Dismissed,
     5 => Unwanted,
+    6 => Former,
 });
 
 /// What is known of a number.
@@ -72,6 +75,8 @@ pub(crate) enum Refusal {
     Stranger(NodeId),
     /// It was a node of this cluster, and is none any more.
     Struck(NodeId),
+    /// So it seems, but it does not name the cluster's number.
+    Former(NodeId),
     OtherVersion(u32),
     NotAHello,
 }
@@ -91,7 +96,9 @@ impl fmt::Display for Refusal {
             Refusal::Stranger(node) => {
                 write!(f, "node {node} is no node of this cluster, as far as this node knows")
             }
-            Refusal::Struck(node) => write!(f, "node {node} was struck out of this cluster"),
+            Refusal::Struck(node) | Refusal::Former(node) => {
+                write!(f, "node {node} was struck out of this cluster")
+            }
             Refusal::OtherVersion(theirs) => write!(
                 f,
                 "it speaks version {theirs} of the node protocol, this node version {LINK_VERSION}"
@@ -154,6 +161,7 @@ impl Identity {
         let known = if from == self.me { Known::Peer } else { known(from) };
         match known {
             // Whomever it looks for: this node may be the heir of a founder, at its address.
+            Known::Struck if !is_proven && self.has_number() => Err(Refusal::Former(from)),
             Known::Struck | Known::Nobody if !is_proven => Err(Refusal::Stranger(from)),
             _ if to != self.me => Err(Refusal::OtherNode { wanted: to, here: self.me }),
             _ if from == self.me => Err(Refusal::Stranger(from)),

@@ -32,6 +32,7 @@ pub(crate) struct Links {
 pub(crate) struct Verdicts {
     pub(crate) dismissed: Notify,
     pub(crate) unwanted: Notify,
+    pub(crate) former: Notify,
 }
 
 impl Verdicts {
@@ -40,6 +41,7 @@ impl Verdicts {
         tokio::select! {
             () = self.dismissed.notified() => Request::Dismissed,
             () = self.unwanted.notified() => Request::Unwanted,
+            () = self.former.notified() => Request::Former,
         }
     }
 }

@@ -57,6 +57,8 @@ pub(crate) enum LinkError {
     Dismissed,
     /// The peer's cluster, which has the same name, has no such node.
     Unwanted,
+    /// It had one.
+    Former,
     /// The other side of a dialed link spoke after its welcome.
     OutOfTurn,
     /// A newer link from the same peer took over.
@@ -80,6 +82,9 @@ impl fmt::Display for LinkError {
             LinkError::Unwanted => {
                 f.write_str("this node is none of the peer's cluster, as far as that knows")
             }
+            LinkError::Former => {
+                f.write_str("the peer's cluster has struck out a node of this number")
+            }
             LinkError::Mute => f.write_str("nothing has come for long"),
             LinkError::OutOfTurn => f.write_str("the peer spoke on a link it only listens on"),
             LinkError::Replaced => f.write_str("a newer link took over, or it is a peer no more"),
@@ -90,7 +95,7 @@ impl fmt::Display for LinkError {
 impl LinkError {
     /// Whether a dialer was refused, by name or by TLS.
     fn needs_an_operator(&self) -> bool {
-        matches!(self, LinkError::Refused(_) | LinkError::Unwanted)
+        matches!(self, LinkError::Refused(_) | LinkError::Unwanted | LinkError::Former)
             || matches!(self, LinkError::Io(it) if it.kind() == io::ErrorKind::InvalidData)
     }
 }
@@ -135,6 +140,7 @@ pub(crate) async fn dial(
         match ended {
             LinkError::Dismissed => verdicts.dismissed.notify_one(),
             LinkError::Unwanted => verdicts.unwanted.notify_one(),
+            LinkError::Former => verdicts.former.notify_one(),
             _ => {}
         }
         // A peer that is down for an hour gets one line, not one for each attempt; nor for each time of day.
@@ -182,6 +188,7 @@ async fn connect(
             Greeting::Refused { reason } => Err(LinkError::Refused(reason)),
             Greeting::Dismissed => Err(LinkError::Dismissed),
             Greeting::Unwanted => Err(LinkError::Unwanted),
+            Greeting::Former => Err(LinkError::Former),
             Greeting::Hello { .. } => Err(LinkError::OutOfTurn),
         }
     };
@@ -331,6 +338,7 @@ async fn greeted(stream: TcpStream, links: &Links) -> Result<(NodeId, Stream), L
         Err(refusal) => {
             let answer = match &refusal {
                 Refusal::Struck(_) => Greeting::Dismissed,
+                Refusal::Former(_) => Greeting::Former,
                 Refusal::Stranger(_) if links.is_established() => Greeting::Unwanted,
                 refusal => Greeting::Refused { reason: refusal.to_string() },
             };

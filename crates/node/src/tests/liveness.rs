@@ -112,14 +112,16 @@ fn time_in_which_a_node_was_cut_off_counts_against_nobody() {
 }
 
 #[test]
-fn a_founder_that_is_unwanted_ends_only_if_it_hears_no_majority() {
+fn a_founder_that_seems_struck_out_ends_only_if_it_hears_no_majority() {
     let mut cluster = with_one_cut_off(1);
-    for n in [0, 4] {
-        cluster.nodes[n].as_mut().unwrap().0.request(Request::Unwanted).unwrap();
-    }
-    cluster.pass(10);
-    let stops = cluster.told.iter().filter(|(_, it)| matches!(it, Output::Stop(_)));
-    assert_eq!(stops.map(|(n, _)| *n).collect::<Vec<_>>(), [4]);
+    let mut stops = |n: usize, verdict| {
+        cluster.nodes[n].as_mut().unwrap().0.request(verdict).unwrap();
+        cluster.pass(10);
+        cluster.told.iter().any(|(_, it)| matches!(it, Output::Stop(_)))
+    };
+    assert!(!stops(4, Request::Unwanted), "any lone node of the cluster's name says that");
+    assert!(!stops(0, Request::Former));
+    assert!(stops(4, Request::Former));
 }
 
 #[test]

@@ -24,6 +24,7 @@ fn golden_bytes() {
         (Greeting::Refused { reason: "no".to_owned() }, b"\x03\x01\x02no"),
         (Greeting::Dismissed, b"\x04\x01"),
         (Greeting::Unwanted, b"\x05\x01"),
+        (Greeting::Former, b"\x06\x01"),
     ];
     for (greeting, bytes) in all {
         assert_eq!(wire::encode(&greeting), bytes);
@@ -82,10 +83,10 @@ fn who_was_struck_out_hears_so_from_its_own_cluster_only() {
     };
     assert_eq!(greets(None), Err(Refusal::Stranger(NodeId(1))));
     ours.learn(Some(7));
-    assert_eq!(greets(None), Err(Refusal::Stranger(NodeId(1))));
+    assert_eq!(greets(None), Err(Refusal::Former(NodeId(1))));
     assert_eq!(greets(Some(7)), Err(Refusal::Struck(NodeId(1))));
     let to_another = Identity::new("blue", NodeId(1)).hello(NodeId(3));
-    assert_eq!(ours.admit(to_another, |_| Known::Struck), Err(Refusal::Stranger(NodeId(1))));
+    assert_eq!(ours.admit(to_another, |_| Known::Struck), Err(Refusal::Former(NodeId(1))));
 }
 
 #[test]

@@ -127,7 +127,9 @@ impl Protocol for Core {
                     self.command(now, conn, args, out);
                 }
             }
-            Input::Request(Request::Table(_) | Request::Dismissed | Request::Unwanted) => {
+            Input::Request(
+                Request::Table(_) | Request::Dismissed | Request::Unwanted | Request::Former,
+            ) => {
                 unreachable!("never asked")
             }
             Input::Deadline => {
