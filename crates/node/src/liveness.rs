@@ -138,16 +138,13 @@ impl Node {
         }
     }
 
-    /// Whether no majority of the catalog's voters was heard lately: others are not silent then, this node is cut off.
-    fn is_apart(&self, now: Now) -> bool {
+    /// Whether it was awake lately and has heard no majority of the catalog's voters: then it is this node that is cut
+    /// off, most likely.
+    pub(crate) fn is_apart(&self, now: Now) -> bool {
         let voters = self.groups[&CATALOG_GROUP].raft.voters();
         let is_heard = |it| it == self.identity.node || self.alive.is_heard(now, it, self.lately());
-        voters.iter().filter(|it| is_heard(*it)).count() < majority(voters.len())
-    }
-
-    /// The same, and not only since it has just started or woken.
-    pub(crate) fn is_apart_for_long(&self, now: Now) -> bool {
-        self.is_apart(now) && now.mono.since(self.liveness.woke) >= self.lately()
+        now.mono.since(self.liveness.woke) >= self.lately()
+            && voters.iter().filter(|it| is_heard(*it)).count() < majority(voters.len())
     }
 
     /// In each heartbeat. Time in which this node is cut off counts against nobody, as that in which it sleeps.

@@ -128,7 +128,7 @@ impl Node {
     pub(crate) fn former(&mut self, now: Now, out: &mut Effects<Node>) {
         if self.level == 0 {
             self.unwanted(out);
-        } else if self.is_apart_for_long(now) {
+        } else if self.is_apart(now) {
             let (node, cluster) = (self.identity.node, &self.config.cluster);
             let why = format!(
                 "cluster {cluster} at a founder's address has taken out its node {node}, and this one hears no \
