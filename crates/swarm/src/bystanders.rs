@@ -65,6 +65,12 @@ impl Bystander {
             (Some(cache), Incoming::Reply(Reply::Array(_))) if load => {
                 cache.extend(self.said.split(' ').nth(1).map(Vec::from));
             }
+            // A node that has just started lets that wait for the catalog. Who is not tracked keeps nothing.
+            (Some(_), Incoming::Reply(Reply::Error(text)))
+                if self.said.starts_with("HELLO") && text.starts_with("CLUSTERDOWN") =>
+            {
+                self.cache = None;
+            }
             (_, Incoming::Reply(Reply::Error(text)))
                 if ["ERR syntax", "ERR unknown", "ERR wrong"]
                     .iter()

@@ -76,6 +76,9 @@ fn flip(disk: &SimDisk, config: LogConfig, prng: &mut Prng) -> Option<(Fault, Ve
         Err(LogError::Missing { .. }) => return None,
         opened => opened.expect("only a flip in the last batch keeps a log from opening"),
     };
+    if after.next != before.next {
+        return None; // The last batch. Old damage that it had released may look new then.
+    }
     // By positions: an older damage is another value once the header that has its roster is hit.
     let is_new = |it: &Damage| before.damage.iter().all(|old| old.positions != it.positions);
     let groups: Vec<_> = after.damage.into_iter().filter(is_new).map(|it| it.groups).collect();
