@@ -191,29 +191,28 @@ fn scrubbed(registry: &mut Registry, scrub: ScrubMetrics) {
 type Gauges = Family<ByKeyspace, Gauge<i64>>;
 
 fn replicas(registry: &mut Registry, replicas: &[ReplicaStatus]) {
-    let mut gauge = |name: &str, help: &str, of: &dyn Fn(&ReplicaStatus) -> u64| {
+    let mut gauge = |name: &str, help: &str, of: &dyn Fn(&ReplicaStatus) -> Option<u64>| {
         let family = Gauges::default();
-        for replica in replicas.iter().filter(|it| !(it.is_leaderless && name.contains("_raft_"))) {
+        for (replica, value) in replicas.iter().filter_map(|it| Some((it, of(it)?))) {
             let label = ByKeyspace { keyspace: replica.keyspace.clone() };
-            family.get_or_create(&label).set(i64::try_from(of(replica)).unwrap_or(i64::MAX));
+            family.get_or_create(&label).set(i64::try_from(value).unwrap_or(i64::MAX));
         }
         registry.register(name, help, family);
     };
-    gauge("atoll_raft_term", "Raft's current term", &|r| r.term);
-    gauge("atoll_raft_applied_index", "Index applied", &|r| r.applied);
-    gauge("atoll_raft_last_index", "Last index in the log", &|r| r.last);
-    gauge("atoll_raft_leader", "Whether this node leads", &|r| u64::from(r.leading));
-    gauge("atoll_raft_spooled_bytes", "Entries kept on disk for followers", &|r| r.spooled);
-    gauge("atoll_raft_stalled", "Whether too many disks do not sync", &|r| u64::from(r.stalled));
-    gauge("atoll_keys", "Keys in the keyspace", &|r| r.keys);
-    gauge(
-        "atoll_quarantined",
-        "Whether the replica differs from a majority and is rebuilt",
-        &|r| u64::from(r.quarantined),
-    );
-    gauge("atoll_damaged", "Whether the log is damaged and the replica not served", &|r| {
-        u64::from(r.damaged.is_some())
-    });
+    let mut raft = |name: &str, help: &str, of: fn(&ReplicaStatus) -> u64| {
+        gauge(name, help, &|r| (!r.is_leaderless).then(|| of(r)));
+    };
+    raft("atoll_raft_term", "Raft's current term", |r| r.term);
+    raft("atoll_raft_applied_index", "Index applied", |r| r.applied);
+    raft("atoll_raft_last_index", "Last index in the log", |r| r.last);
+    raft("atoll_raft_leader", "Whether this node leads", |r| u64::from(r.leading));
+    raft("atoll_raft_spooled_bytes", "Entries kept on disk for followers", |r| r.spooled);
+    raft("atoll_raft_stalled", "Whether too many disks do not sync", |r| u64::from(r.stalled));
+    gauge("atoll_keys", "Keys in the keyspace", &|r| Some(r.keys));
+    let help = "Whether the replica differs from a majority and is rebuilt";
+    gauge("atoll_quarantined", help, &|r| Some(u64::from(r.quarantined)));
+    let help = "Whether the log is damaged and the replica not served";
+    gauge("atoll_damaged", help, &|r| Some(u64::from(r.damaged.is_some())));
     let mut counter = |name: &str, help: &str, of: &dyn Fn(&ReplicaStatus) -> u64| {
         let family = Family::<ByKeyspace, Counter<u64, AtomicU64>>::default();
         for replica in replicas {

@@ -246,7 +246,8 @@ fn a_list_that_is_not_sorted_is_turned_around_from_the_twelfth_edition_on() {
 fn a_group_is_given_a_bounded_share_from_the_thirteenth_edition_on() {
     let mut db = Db::default();
     for key in ["s", "t"] {
-        (0..40_000).for_each(|_| _ = run(&mut db, at(1, 1), &format!("XADD {key} * f v")));
+        let add = args(&format!("XADD {key} * f v")); // Not by `run`, which checks all entries each time.
+        (0..40_000).for_each(|_| _ = execute(&mut db, at(1, 1), &add));
         run(&mut db, at(1, 1), &format!("XGROUP CREATE {key} g 0"));
     }
     let given = |db: &mut Db, edition, ids: &str| -> Vec<usize> {
