@@ -271,6 +271,7 @@ pub(crate) enum NodeVerb {
     /// Run a new node here, which joins a cluster that runs; the same line starts it again later
     ///
     /// As `atoll serve` does, with a `seed` in the configuration: the cluster is asked once, when the folder is empty.
+    /// It is asked as `default` with the `requirepass` of the configuration, or as `--user` (docs/users.md).
     Join {
         /// Any node's address for clients, such as 10.0.0.1:7001
         // It takes the place of the others' `--addr`, which means the same.

@@ -175,10 +175,9 @@ impl Client {
         hello.extend(words.iter().flatten().map(String::as_str));
         match client.ask(&hello) {
             Ok(_) => socket.set_read_timeout(Some(patience)).map(|()| client).map_err(failed),
-            Err(text) if text.starts_with("NOAUTH") => Err(format!(
-                "{} wants a password: give it by --password or ATOLL_PASSWORD, or `requirepass` in node.toml",
-                client.address
-            )),
+            Err(text) if text.starts_with("NOAUTH") => {
+                Err(format!("{address} wants a password: {}", login.advice()))
+            }
             Err(text) if !speaks_tls() && client.is_owed && !text.ends_with("does not answer") => {
                 Err(format!("{text}; if it speaks TLS, give --tls-authority"))
             }

@@ -22,6 +22,19 @@ impl Login {
         Login { user: None, password, is_settled: true }
     }
 
+    /// Whether the command line names a user.
+    pub(crate) fn names_user(&self) -> bool {
+        self.user.is_some()
+    }
+
+    /// Where to say a password that is missing.
+    pub(crate) fn advice(&self) -> &'static str {
+        match self.is_settled {
+            true => "set `requirepass` in node.toml as the other nodes do, or join with --user",
+            false => "give it by --password or ATOLL_PASSWORD",
+        }
+    }
+
     /// Whether the command line says anything of it.
     pub(crate) fn is_given(&self) -> bool {
         self.user.is_some() || self.password.is_some()

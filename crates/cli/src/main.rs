@@ -23,7 +23,8 @@
 //! | `memory` | the allocator, and how long it keeps what is free |
 //! | `whole` | files that are there whole or not at all |
 //!
-//! Exit codes: 0 done, 1 failed, 2 the command line is wrong; `check` and `sim` have their own (`--help`).
+//! Exit codes: 0 done, 1 failed, 2 the command line is wrong, 74 done but not printed; `check` and `sim` have more of
+//! their own (`--help`).
 #![deny(unsafe_code)]
 
 mod args;
@@ -57,13 +58,22 @@ use std::process::ExitCode;
 /// Why a command failed, as one text for people.
 pub(crate) type Failure = String;
 
+/// The exit code of a command that was done, but whose output was lost (EX_IOERR of sysexits.h).
+const UNPRINTED: u8 = 74;
+
 fn main() -> ExitCode {
     stop_at_a_failed_invariant();
     memory::keep_what_is_free();
-    let code = run(arguments()).unwrap_or_else(|failure| {
+    let mut code = run(arguments()).unwrap_or_else(|failure| {
         out::error(&failure);
         ExitCode::FAILURE
     });
+    if let Some(error) = out::lost() {
+        out::error(&format!("standard output is incomplete: {error}"));
+        if code == ExitCode::SUCCESS {
+            code = ExitCode::from(UNPRINTED);
+        }
+    }
     server::stderr::drain();
     code
 }
@@ -76,7 +86,7 @@ fn run(args: Args) -> Result<ExitCode, Failure> {
     let done = |()| ExitCode::SUCCESS;
     match args.command {
         Command::Dev(args) => dev::run(&args).map(done),
-        Command::Serve(args) => serve::run(&args, config::Begin::Configured).map(done),
+        Command::Serve(args) => serve::run(&args, config::Begin::Configured, None).map(done),
         Command::Keyspace(args) => keyspace::run(&args).map(done),
         Command::Node(args) => membership::run(&args).map(done),
         Command::Top(args) => top::run(&args).map(done),

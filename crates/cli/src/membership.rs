@@ -9,11 +9,14 @@ use wire::resp::Reply;
 pub(crate) fn run(args: &Nodes) -> Result<(), Failure> {
     let client = || Client::connect(&args.addr, &args.login);
     match &args.verb {
-        NodeVerb::Bootstrap { .. } | NodeVerb::Join { .. } if args.login.is_given() => {
-            Err("the configuration of a node has the password: `requirepass`".into())
+        NodeVerb::Join { seed, serve } if args.login.names_user() => {
+            serve::run(serve, Begin::Join(seed), Some(&args.login))
         }
-        NodeVerb::Join { seed, serve } => serve::run(serve, Begin::Join(seed)),
-        NodeVerb::Bootstrap { serve } => serve::run(serve, Begin::Bootstrap),
+        NodeVerb::Bootstrap { .. } | NodeVerb::Join { .. } if args.login.is_given() => {
+            Err("a node has the password of `default` in its configuration (`requirepass`); one that joins may name another with --user".into())
+        }
+        NodeVerb::Join { seed, serve } => serve::run(serve, Begin::Join(seed), None),
+        NodeVerb::Bootstrap { serve } => serve::run(serve, Begin::Bootstrap, None),
         NodeVerb::List => list(&mut client()?),
         NodeVerb::Decommission { node, how } => {
             change(&mut client()?, &["DECOMMISSION", &node.to_string()], *how)

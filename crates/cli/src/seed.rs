@@ -1,6 +1,6 @@
 //! How a new node asks a cluster that runs to let it join.
 
-use crate::client::Client;
+use crate::client::{Client, Fields};
 use crate::config::Config;
 use crate::login::Login;
 use node::{Address, Invitation, Letter, Newcomer};
@@ -18,6 +18,8 @@ const GLANCE: Duration = Duration::from_millis(5);
 pub(crate) struct Seed {
     address: String,
     login: Login,
+    /// It has no `requirepass`, and its login does not show that the seed has none either.
+    may_be_too_open: bool,
     cluster: String,
     reached: Address,
     zone: String,
@@ -26,10 +28,11 @@ pub(crate) struct Seed {
 
 impl Seed {
     /// None if the node founds a cluster.
-    pub(crate) fn of(config: &Config, replaces: Option<u64>) -> Option<Seed> {
+    pub(crate) fn of(config: &Config, replaces: Option<u64>, user: Option<&Login>) -> Option<Seed> {
         Some(Seed {
             address: config.seed.clone()?,
-            login: Login::by(config.requirepass.clone()),
+            login: user.cloned().unwrap_or_else(|| Login::by(config.requirepass.clone())),
+            may_be_too_open: user.is_some() && config.requirepass.is_none(),
             cluster: config.cluster.clone(),
             reached: config.address.clone(),
             zone: config.zone.clone(),
@@ -39,7 +42,8 @@ impl Seed {
 
     /// The answer, unless the process is `stopped` before: a silent seed holds a thread for minutes.
     pub(crate) fn invite(self, disk: u64, stopped: &AtomicBool) -> Result<Invitation, String> {
-        let asking = std::thread::spawn(move || self.ask(disk));
+        let asking = std::thread::Builder::new().spawn(move || self.ask(disk));
+        let asking = asking.map_err(|e| format!("no thread can be started to ask: {e}"))?;
         while !asking.is_finished() {
             if stopped.load(Ordering::Relaxed) {
                 return Err("it was stopped before it had an answer".into());
@@ -51,15 +55,21 @@ impl Seed {
 
     /// Asks until it is answered. To ask again is safe: the same disk gets the same number.
     fn ask(self, disk: u64) -> Result<Invitation, String> {
-        let Seed { address, login, cluster, reached, zone, replaces } = self;
+        let Seed { address, login, may_be_too_open, cluster, reached, zone, replaces } = self;
         let newcomer =
             Newcomer { cluster, disk, address: reached, zone, level: node::LEVEL, replaces };
         let letter = wire::encode(&Letter::Newcomer(newcomer));
         let until = Instant::now() + PATIENCE;
         let mut told = String::new();
         loop {
-            let answer = Client::within(&address, &login, PATIENCE)
-                .and_then(|mut client| client.answer(&[b"NODE", b"JOIN", &letter]));
+            let answer = Client::within(&address, &login, PATIENCE).and_then(|mut client| {
+                if may_be_too_open && has_requirepass(&mut client)? {
+                    return Ok(Reply::err(format!(
+                        "ERR {address} has `requirepass`: set it here too"
+                    )));
+                }
+                client.answer(&[b"NODE", b"JOIN", &letter])
+            });
             let reason = match answer {
                 Ok(Reply::Bulk(bytes)) => match wire::decode_all(&bytes) {
                     Ok(Letter::Invitation(invitation)) => {
@@ -88,4 +98,10 @@ impl Seed {
             std::thread::sleep(PAUSE);
         }
     }
+}
+
+/// That setting is each node's own: a newcomer without it would let anybody in.
+fn has_requirepass(seed: &mut Client) -> Result<bool, String> {
+    let settings = Fields::of(seed.ask(&["CONFIG", "GET", "requirepass"])?);
+    Ok(!settings.text("requirepass")?.is_empty())
 }

@@ -3,6 +3,7 @@
 use crate::args::Serve;
 use crate::config::{self, Begin, Config};
 use crate::logging::{self, Format, Level};
+use crate::login::Login;
 use crate::seed::Seed;
 use crate::{Failure, client, memory, nodes};
 use server::{Addresses, Founds, Listeners, NodeOptions, Secured, TlsFiles};
@@ -18,7 +19,8 @@ fn segments_ahead(options: &NodeOptions) -> usize {
     (between + between / 2).div_ceil(options.log.segment_bytes) as usize
 }
 
-pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
+/// A node that joins asks as `user`, or else as `default`.
+pub(crate) fn run(args: &Serve, begin: Begin<'_>, user: Option<&Login>) -> Result<(), Failure> {
     let file = &args.config;
     let (config, founds) = configuration(file, begin)?;
     let level = config.log_level.unwrap_or(Level::Info);
@@ -48,7 +50,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
     }
     // No more than usual, however long a log the configuration allows: it may never be needed.
     let log_in_memory = config.snapshot_bytes.min(nodes::SNAPSHOT_BYTES);
-    let seed = Seed::of(&config, args.replace);
+    let seed = Seed::of(&config, args.replace, user);
     if args.replace.is_some() && seed.is_none() {
         return Err("--replace is for a node that joins: its configuration has a `seed`".into());
     }
@@ -62,7 +64,8 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>) -> Result<(), Failure> {
         None => server::start(options, listeners),
     };
     let handle = handle.map_err(|e| e.to_string())?;
-    std::thread::spawn(move || memory::touch_ahead(log_in_memory));
+    // Only saves time: without a thread to spare, the node does without.
+    let _ = std::thread::Builder::new().spawn(move || memory::touch_ahead(log_in_memory));
     let Addresses { client, peer, http, etcd } = handle.addresses();
     let [http, etcd] = [http, etcd].map(|address| address.map(tracing::field::display));
     tracing::info!(version = nodes::VERSION, %client, %peer, http, etcd, "started");

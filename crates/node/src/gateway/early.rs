@@ -8,19 +8,19 @@ use super::{Busy, Conn, What};
 use crate::CATALOG_GROUP;
 use crate::api::ConnId;
 use crate::state::{Node, Timer};
-use crate::user::DEFAULT;
+use crate::user::{DEFAULT, Rights, User};
 use data::{Group, Spec};
 use protocol::Effects;
 use stdx::Now;
 use wire::resp::Args;
 
 /// What a connection has had of an admission that may be wrong.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Early {
     /// Nothing but what is harmless.
     Came,
-    /// It may listen, track or wait by now.
-    Served,
+    /// It may listen, track or wait by now, as far as these rights allow.
+    Served(Vec<Rights>),
 }
 
 /// Whom a command logs in, if anybody.
@@ -54,10 +54,16 @@ impl Node {
         self.catalog().register().next() <= self.identity.node.0
     }
 
-    /// Whether `default` may have got a password, or lost it, that this node has yet to hear of.
+    /// Whether `default` may have been changed in a way that this node has yet to hear of.
     fn may_misjudge(&self) -> bool {
         let is_behind = self.identity.life > 1 && self.census.behind.contains_key(&CATALOG_GROUP);
         self.config.clients.requirepass.is_none() && (is_behind || self.is_unlisted())
+    }
+
+    fn rights_of_default(&self) -> Vec<Rights> {
+        let User { rights, selectors, .. } =
+            self.catalog().user(DEFAULT).cloned().unwrap_or_else(|| User::almighty(true));
+        [rights].into_iter().chain(selectors).collect()
     }
 
     /// A connection is judged by whether `default` has a password.
@@ -82,12 +88,16 @@ impl Node {
         if !waits && self.gateway.early.is_empty() {
             return Some(args);
         }
-        let logs_in = user_of(spec, &args).is_some_and(|it| !is_new || it != DEFAULT.as_bytes());
+        let knows_default = is_new && self.config.clients.requirepass.is_some();
+        let logs_in =
+            user_of(spec, &args).is_some_and(|it| !knows_default || it != DEFAULT.as_bytes());
         if is_harmless(spec, &args) && !logs_in {
             return Some(args);
         }
         if !waits {
-            self.gateway.early.entry(id).and_modify(|it| *it = Early::Served);
+            if self.gateway.early.get(&id) == Some(&Early::Came) {
+                self.gateway.early.insert(id, Early::Served(self.rights_of_default()));
+            }
             return Some(args);
         }
         if is_new {
@@ -103,9 +113,11 @@ impl Node {
     pub(crate) fn admit_anew(&mut self, out: &mut Effects<Node>) {
         let (early, is_open) = (core::mem::take(&mut self.gateway.early), self.lets_anybody_in());
         for (id, had) in &early {
+            let is_wrong =
+                matches!(had, Early::Served(by) if !is_open || *by != self.rights_of_default());
             let Some(conn) = self.gateway.conns.get_mut(id) else { continue };
             let was_in = core::mem::replace(&mut conn.authenticated, is_open);
-            if was_in && !is_open && *had == Early::Served {
+            if was_in && is_wrong && !conn.closing {
                 self.throw_out(*id, out);
             } else if was_in != is_open {
                 self.gateway.ready.push_back(*id); // The machine is to hear who is a stranger.

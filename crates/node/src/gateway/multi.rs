@@ -259,7 +259,7 @@ impl Node {
             }
             self.track(id, multi.commands.iter().flat_map(|(_, args)| keys_in(group, args)));
         }
-        let (user, early) = (self.conn(id).user.clone(), self.gateway.early.get(&id).copied());
+        let (user, early) = (self.conn(id).user.clone(), self.gateway.early.get(&id).cloned());
         let Shares { local, deferred, commands, write } = self.divide(now, id, &multi, sent);
         let seen = watches.iter().map(|watch| watch.seen.clone()).collect();
         let sent = commands.len();

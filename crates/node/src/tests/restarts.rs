@@ -311,6 +311,19 @@ fn who_was_served_by_an_old_catalog_goes_when_news_come_late() {
 }
 
 #[test]
+fn who_was_served_by_rights_that_are_gone_goes_as_well() {
+    for (meanwhile, stays) in [("-@admin", false), ("nopass", true)] {
+        let mut cluster = missing("nopass", meanwhile);
+        (0..2).for_each(|n| cluster.crash(n));
+        cluster.start(2);
+        assert_eq!(cluster.says_at(2, "MONITOR"), "+OK");
+        cluster.start(0);
+        cluster.pass(5_000);
+        assert_eq!(cluster.core(2).gateway.conns.len(), usize::from(stays));
+    }
+}
+
+#[test]
 fn who_comes_early_needs_no_password_that_was_removed_meanwhile() {
     let mut cluster = missing("resetpass >secret", "nopass");
     cluster.start(2);

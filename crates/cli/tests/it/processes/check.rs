@@ -47,6 +47,18 @@ fn expect(output: &Output, code: i32, says: &[&str]) -> String {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_report_that_is_lost_is_no_success() {
+    let folder = Folder::new();
+    for (history, code) in [(GOOD, 74), (STALE, 1)] {
+        let full = fs::File::options().write(true).open("/dev/full").expect("Linux has it");
+        let mut command = Command::new(ATOLL);
+        command.arg("check").arg(folder.file("history", history)).stdout(full);
+        expect(&command.output().expect("the binary runs"), code, &["output is incomplete"]);
+    }
+}
+
+#[test]
 fn a_verdict_has_its_exit_code() {
     let folder = Folder::new();
     let (good, stale) = (folder.file("good", GOOD), folder.file("stale", STALE));

@@ -95,6 +95,33 @@ fn one_line_lets_a_node_join_and_starts_it_again() {
     }
 }
 
+#[test]
+fn a_node_joins_as_a_user_but_not_without_the_password_that_others_have() {
+    let cluster = Cluster::start("requirepass = \"secret\"");
+    let mut client = cluster.client(1);
+    assert_eq!(client.text("AUTH secret"), "OK");
+    assert_eq!(client.text("ACL SETUSER usher on >pw +node +config|get"), "OK");
+    assert_eq!(client.text("ACL SETUSER default -@admin"), "OK");
+    let [client, peer, http] = [free_port(), free_port(), free_port()].map(local);
+    let text = format!(
+        "cluster = \"test\"\ndir = {:?}\nclient = \"{client}\"\npeer = \"{peer}\"\nhttp = \"{http}\"\n",
+        cluster.folder(4)
+    );
+    let join = |more: &str| {
+        let path = cluster.write_config("new.toml", &format!("{text}{more}"));
+        let (seed, path) = (cluster.client_address(1).to_string(), path.display().to_string());
+        Process::start(&["node", "join", &seed, "--config", &path, "--user=usher", "--password=pw"])
+    };
+    let mut open = join("");
+    let last = open.err_to_the_end();
+    assert!(!open.ended().success() && last.contains("has `requirepass`"), "{last}");
+    let mut node = join("requirepass = \"secret\"");
+    while !ready(http) {
+        assert!(node.is_running(), "{}", node.last_words());
+        node.err.wait();
+    }
+}
+
 /// Waits until a node's list is as it should be.
 #[track_caller]
 fn until(
