@@ -61,7 +61,7 @@ impl Leaderless {
 
     /// A sweep has ended, whole or not.
     pub(crate) fn free_expired(&mut self, now: Now) {
-        if self.cleaning.is_none() && self.table.overdue(now.wall).is_some() {
+        if self.cleaning.is_none() && self.table.due.overdue(now.wall).is_some() {
             self.cleaning = Some(Cleaning::default());
             self.timers.set(Timer::Clean, Some(now.mono));
         }

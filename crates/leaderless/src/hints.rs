@@ -6,6 +6,7 @@
 //! [`crate::Config::hint_age`] any owner will do, since anti-entropy tells the others; none is ever dropped for its
 //! age alone, because it may be the only copy of an acknowledged write.
 
+use crate::due::{Due, expired};
 use crate::log::Thing;
 use crate::state::Timer;
 use crate::step::Handled;
@@ -64,6 +65,7 @@ pub(crate) struct Hints {
     /// What all of them have met: a session that has written here goes on here, whichever key it reads.
     pub(crate) met: Dots,
     bytes: usize,
+    due: Due,
     /// How many each owner is owed, if any.
     debts: BTreeMap<NodeId, usize>,
     offers: BTreeMap<u64, Offer>,
@@ -119,6 +121,7 @@ impl Hints {
         if met.pieces() > EXACT {
             met = hull(&met);
         }
+        self.due.change(place, old.map_or(&Known::default(), |old| &old.known), &known);
         self.changes += 1;
         let (bytes, changes) = (bytes(place, &known), self.changes);
         let hint = Hint { known, met, owed, since, at, changes, bytes };
@@ -146,6 +149,7 @@ impl Hints {
     fn remove(&mut self, place: &Place) -> Option<Position> {
         let hint = self.keys.remove(place)?;
         self.discharge(&hint.owed);
+        self.due.change(place, &hint.known, &Known::default());
         self.met.subtract(&hint.met);
         self.bytes -= hint.bytes;
         hint.at
@@ -178,6 +182,7 @@ impl Hints {
         let owed: usize = self.keys.values().map(|hint| hint.owed.len()).sum();
         assert_eq!(owed, self.debts.values().sum(), "what is owed is counted wrongly");
         assert!(!self.keys.is_empty() || self.met.is_empty(), "it claims to hold what is gone");
+        assert!(self.due.0.iter().all(|(_, it)| self.is_kept(it)), "what is gone is to expire");
     }
 }
 
@@ -234,7 +239,22 @@ impl Leaderless {
         self.silent.extend(ignored.map(|(_, offer)| offer.to).filter(|to| *to != me));
         let again = (self.hints.len() > 0).then(|| now.mono + self.config.patience);
         self.timers.set(Timer::Handoff, again);
+        if self.trusts_clock && (0..LOOKED_AT).all(|_| self.expire_hint(now)) {
+            self.timers.no_later(Timer::Handoff, now.mono + SOON);
+        }
         self.offer(now, out);
+    }
+
+    /// Frees the next value that has expired; false if there is none left. Its tombstone is owed as the value was: it
+    /// has replaced others.
+    fn expire_hint(&mut self, now: Now) -> bool {
+        let Some((expiry, place)) = self.hints.due.overdue(now.wall).cloned() else { return false };
+        let Hint { known, owed, at, .. } = &self.hints.keys[&place];
+        let (known, owed, at) = (expired(known, expiry), owed.clone(), *at);
+        let (key, whom) = (place.1.clone(), owed.iter().collect());
+        self.log.shrink(at, &Record::Hint { key, known: known.clone(), owed: whom });
+        self.hints.put(&place, known, owed, now.mono);
+        true
     }
 
     /// Whether any owner will do: it is old, or one that it is for owns nothing any more.

@@ -17,6 +17,7 @@
 //! | | tombstones and gaps in clocks: what may be forgotten, and when | `clean` |
 //! | | writes that come too late | `fence` |
 //! | | what an owner knows of its keys, with one clock for all | `table`, `keep` |
+//! | | values that expire, there and in hints | `due` |
 //! | | which part of a clock in pieces goes with one key | `seen` |
 //! | | where the latest wins: what has lost | `beaten` |
 //! | | keys get other owners | `members` |
@@ -51,6 +52,7 @@ mod compare;
 mod config;
 mod counter;
 mod digest;
+mod due;
 mod fence;
 mod hints;
 mod keep;

@@ -252,7 +252,8 @@ impl Leaderless {
         let pause = if quiet { (2 * self.sweep.pause).clamp(shortest, longest) } else { shortest };
         self.sweep.pause = pause;
         // What has expired is freed when one ends.
-        let pause = self.table.overdue_in(now.wall).map_or(pause, |it| it.clamp(shortest, pause));
+        let pause =
+            self.table.due.overdue_in(now.wall).map_or(pause, |it| it.clamp(shortest, pause));
         let pause = self.rng.span(pause * 3 / 4, pause * 5 / 4);
         self.timers.set(Timer::Sweep, Some(now.mono + pause));
     }

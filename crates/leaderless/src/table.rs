@@ -4,6 +4,7 @@
 //! beyond the clock, which is nothing as soon as the clock has caught up; and a key of which nothing stands need not be
 //! kept at all (Gonçalves et al., *DottedDB*, 2017). A write that comes late is recognised by the clock alone.
 
+use crate::due::{Due, expired};
 use crate::seen::Seen;
 use crate::tree::{Tree, weight};
 use crate::{Known, Version};
@@ -11,7 +12,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use clock::{Dot, Dots, Hybrid};
 use core::ops::Bound;
 use protocol::Position;
-use stdx::{Bytes, Digest, Duration, Litter, WallClock};
+use stdx::{Bytes, Digest, Litter, WallClock};
 
 /// A key behind its hash.
 pub(crate) type Place = (u64, Bytes);
@@ -20,9 +21,6 @@ pub(crate) type Place = (u64, Bytes);
 pub(crate) fn place(key: &Bytes) -> Place {
     (Digest::of(key), key.clone())
 }
-
-/// What has expired is dropped so much later: no clock may still take it for alive.
-const MARGIN: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Held {
@@ -44,8 +42,7 @@ pub(crate) struct Table {
     settled: Option<Place>,
     /// Those of which a tombstone stands.
     graves: BTreeSet<Place>,
-    /// When which expires.
-    due: BTreeSet<(WallClock, Place)>,
+    pub(crate) due: Due,
 }
 
 /// The sum of what stands.
@@ -56,7 +53,7 @@ pub(crate) fn sum(known: &Known) -> u64 {
 impl Table {
     pub(crate) fn throw_into(self, litter: &mut Litter) {
         litter.add(self.keys);
-        litter.add(self.due);
+        litter.add(self.due.0);
         litter.add(self.unsettled.into_iter().chain(self.graves));
     }
 
@@ -154,12 +151,8 @@ impl Table {
         let shed = held.known.seen.ranges().filter(|range| !known.seen.holds(*range));
         shed.for_each(|range| self.clock.inherit(range));
         self.tree.change(place.0, sum(&held.known), sum(known));
-        for expires in held.known.standing.values().filter_map(|version| version.expires) {
-            self.due.remove(&(expires, place.clone()));
-        }
+        self.due.change(place, &held.known, known);
         let dead = |version: &Version| version.value.is_none();
-        let living = known.standing.values().filter(|version| !dead(version));
-        self.due.extend(living.filter_map(|v| v.expires).map(|at| (at, place.clone())));
         note(&mut self.graves, place, known.standing.values().any(dead));
         note(&mut self.unsettled, place, !known.seen.is_empty());
         core::mem::replace(&mut held.known, known.clone()) // Without the room that merging has left in it.
@@ -191,26 +184,10 @@ impl Table {
         done.then_some(place)
     }
 
-    /// A key of which something expired long ago, and when.
-    pub(crate) fn overdue(&self, now: WallClock) -> Option<&(WallClock, Place)> {
-        let margin = u64::try_from(MARGIN.as_micros()).expect("a minute");
-        self.due.first().filter(|(at, _)| at.0.saturating_add(margin) <= now.0)
-    }
-
-    /// In how long the next will be.
-    pub(crate) fn overdue_in(&self, now: WallClock) -> Option<Duration> {
-        let (at, _) = self.due.first()?;
-        let at = Duration::from_micros(at.0).saturating_add(MARGIN);
-        Some(at.saturating_sub(Duration::from_micros(now.0)))
-    }
-
-    /// That becomes a tombstone, with the same dot. At most one key.
+    /// What expired long ago becomes a tombstone. At most one key.
     pub(crate) fn expire(&mut self, now: WallClock) -> Option<Place> {
-        let (at, place) = self.overdue(now)?.clone();
-        let mut known = self.keys.get(&place).expect("it is kept").known.clone();
-        for version in known.standing.values_mut().filter(|v| v.expires.is_some_and(|e| e <= at)) {
-            (version.value, version.expires) = (None, None);
-        }
+        let (at, place) = self.due.overdue(now)?.clone();
+        let known = expired(&self.keys.get(&place).expect("it is kept").known, at);
         let before = self.put(&place, &known);
         assert_eq!(sum(&before), sum(&known), "trees would differ by what each clock shows");
         Some(place)

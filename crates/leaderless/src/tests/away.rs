@@ -135,6 +135,27 @@ fn what_has_expired_is_freed_while_an_owner_is_away() {
 }
 
 #[test]
+fn so_it_is_in_hints_and_their_tombstones_go_home() {
+    let mut cluster = Cluster::new(3, 1);
+    cluster.fill(1, 0..10, 3);
+    (cluster.away, cluster.expires) = (std::vec![3], Some(WallClock(1_000_000)));
+    cluster.fill(1, 0..2_000, 3);
+    cluster.cores[3].trust_clock(false);
+    cluster.until(&[4], |_| false);
+    assert!(cluster.core(4).log_weight() > 2_000_000);
+    for _ in 0..2 {
+        cluster.restart(4);
+        cluster.until(&[4], |it| it.core(4).log_weight() < 200_000);
+        assert!(cluster.core(4).log_weight() < 200_000, "{}", cluster.core(4).log_weight());
+        assert_eq!(cluster.core(4).counts().hints, 2_000);
+    }
+    cluster.away = std::vec![1, 2];
+    assert!(cluster.until(&[4], |it| it.core(4).counts().hints == 0));
+    let known = &cluster.core(3).table.held(&crate::table::place(&key(5))).unwrap().known;
+    assert!(known.standing.values().all(|it| it.value.is_none()), "what it replaced is back");
+}
+
+#[test]
 fn who_doubts_its_clock_frees_nothing_and_its_tree_is_the_same() {
     let mut cluster = cache();
     cluster.cores[1].trust_clock(false);

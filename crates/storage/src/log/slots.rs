@@ -127,7 +127,11 @@ impl Slots {
     /// From now on no more slots are ready than fit into `bytes`, or one.
     pub(super) fn limit(&mut self, disk: &mut impl Disk, bytes: u64) -> Result<(), LogError> {
         self.room = usize::try_from(bytes / self.segment_bytes).unwrap_or(usize::MAX).max(1);
-        for (slot, _) in self.ready.split_off(self.room.min(self.ready.len())) {
+        self.keep_only(disk, self.room)
+    }
+
+    fn keep_only(&mut self, disk: &mut impl Disk, count: usize) -> Result<(), LogError> {
+        for (slot, _) in self.ready.split_off(count.min(self.ready.len())) {
             self.discard(disk, slot)?;
         }
         Ok(())
@@ -236,6 +240,7 @@ impl Slots {
         in_use: usize,
     ) -> Result<(), LogError> {
         self.spares = (self.ahead + 4 * in_use).max(SPARES);
+        self.keep_only(disk, self.spares)?;
         for (slot, len) in core::mem::take(&mut self.released) {
             self.offer(disk, slot, len, len)?;
         }

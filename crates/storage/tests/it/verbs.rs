@@ -170,6 +170,26 @@ fn what_is_released_in_two_steps_is_used_again() {
     assert!(*files.last().unwrap().0 < *"wal-000016", "files were made anew: {files:?}");
 }
 
+/// As when the keys of many partitions have expired.
+#[test]
+fn a_log_that_shrinks_step_by_step_gives_its_files_back() {
+    let mut prng = Prng::new(7);
+    let mut log = Log::open(SimDisk::new(), config(4096)).unwrap().0;
+    let mut marks = Vec::new();
+    while log.segments() < 100 {
+        append(&mut log, &mut prng, 900);
+        marks.push(log.sync().unwrap());
+    }
+    let end = log.durable();
+    for mark in marks.into_iter().step_by(20).chain([end; 3]) {
+        log.release(mark);
+        append(&mut log, &mut prng, 10);
+        log.sync().unwrap();
+    }
+    let files = log.disk_mut().list().unwrap().len();
+    assert!(log.segments() <= 3 && files <= 5 * 3 + 2, "{files} files");
+}
+
 #[test]
 fn a_batch_larger_than_a_segment_has_one_of_its_own() {
     let mut prng = Prng::new(7);
