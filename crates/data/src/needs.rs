@@ -47,15 +47,15 @@ impl Db {
     }
 
     /// Makes everything in `needs` resident, or answers the ticket of a load to wait for. After `Ok`, executing
-    /// what they are the needs of, at `now_ms`, does not miss. A load brings what `ahead` says as well, and keys
-    /// that later entries will find due.
+    /// what they are the needs of, at `now_ms` and by `edition`, does not miss. A load brings what `ahead` says as
+    /// well, and keys that later entries will find due.
     pub fn prepare(
         &mut self,
         needs: Needs,
-        now_ms: u64,
+        (now_ms, edition): (u64, Edition),
         ahead: &mut dyn FnMut() -> Vec<Vec<u8>>,
     ) -> Result<(), u64> {
-        let needs = self.padded(needs, now_ms, usize::MAX);
+        let needs = self.padded(needs, now_ms, most_due(edition));
         let ahead = &mut || {
             let due = self.expiries.iter().take(DUE_AHEAD).take_while(|(at, _)| *at <= now_ms);
             ahead().into_iter().chain(due.map(|(_, key)| key.to_vec())).collect()
@@ -72,7 +72,7 @@ impl Db {
 
     /// What [`Db::prepare`] would load at `now_ms` if nothing were in memory: the same on every replica.
     pub fn burden(&self, needs: Needs, now_ms: u64, edition: Edition) -> Burden {
-        let Needs { keys, mut stretches } = self.padded(needs, now_ms, usize::MAX);
+        let Needs { keys, mut stretches } = self.padded(needs, now_ms, most_due(edition));
         let mut burden = self.sizes.burden(keys.iter().map(Vec::as_slice));
         stretches.sort_unstable();
         stretches.dedup();
@@ -124,6 +124,11 @@ impl Db {
         let Store::Disk(table) = &mut self.table else { return true };
         table.trim_some(limit)
     }
+}
+
+/// How many due keys a command passes on disk, at most.
+fn most_due(edition: Edition) -> usize {
+    if edition < Edition::Thirteenth { usize::MAX } else { SCAN_LIMIT }
 }
 
 /// Tells from which hashes on a command looks at how many keys.

@@ -132,10 +132,22 @@ impl<'a> View<'a> {
     /// One step of a scan: all keys of the lowest hash from `from` on, maybe without their values. Answers
     /// the next position, 0 at the end.
     pub fn scan(&self, from: u64, each: &mut dyn FnMut(&[u8], &Entry)) -> u64 {
+        self.scan_counting(from, &mut 0, each)
+    }
+
+    /// The same; the keys that are `due` are counted.
+    pub(crate) fn scan_counting(
+        &self,
+        from: u64,
+        due: &mut usize,
+        each: &mut dyn FnMut(&[u8], &Entry),
+    ) -> u64 {
         let step = self.db.table.scan(from, &mut |key, entry| {
             self.work().element(key);
             if self.living(entry) {
                 each(key, entry);
+            } else {
+                *due += 1;
             }
         });
         match step {
@@ -145,6 +157,21 @@ impl<'a> View<'a> {
                 self.short.set(true);
                 0
             }
+        }
+    }
+
+    /// Some living key, or none, without a look at the table.
+    ///
+    /// # Errors
+    /// If only keys that never expire are left.
+    pub(crate) fn any_left(&self) -> Result<Option<&[u8]>, ()> {
+        match self.db.expiries.last() {
+            Some((at, key)) if *at > self.cx.now_ms => Ok(Some(key)),
+            last if self.db.expiring() == self.db.len() => {
+                self.due.set(self.due.get() || last.is_some_and(|it| it.0 > self.cx.committed_ms));
+                Ok(None)
+            }
+            _ => Err(()),
         }
     }
 

@@ -184,7 +184,7 @@ impl Machine {
         keys.waiters.reach(&mut needs.keys);
         let db = &mut keys.db;
         db.needs_of_expiry(now_ms, portion.expired, &mut needs);
-        db.prepare(needs, now_ms, &mut || {
+        db.prepare(needs, (now_ms, proposal.edition), &mut || {
             let mut ahead = Vec::new();
             while ahead.len() < KEYS_AHEAD
                 && let Some(entry) = behind.next()

@@ -41,7 +41,7 @@ pub enum Edition {
     /// sort turns a list around for DESC; ZRANGE refuses options that are repeated.
     Twelfth,
     /// Level 32: XREADGROUP hands out a bounded number of entries, and pays for them; at the ceiling of memory XGROUP
-    /// still removes.
+    /// still removes; RANDOMKEY passes a bounded number of due keys, and no more are loaded for it or for SCAN.
     Thirteenth,
 }
 

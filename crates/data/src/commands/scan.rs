@@ -118,14 +118,13 @@ pub(super) fn elements<const W: usize>(
 fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let mut cursor = cursor(args, 1)?;
     let options = Options::parse(args, 2, true)?;
-    let at_most = if db.misses() { SCAN_LIMIT as i64 } else { i64::MAX };
-    let count = options.count.min(at_most);
-    let most_due =
-        if db.edition() < Edition::Fifth { i64::MAX } else { count.max(SCAN_LIMIT as i64) };
-    let (mut found, mut seen, mut due) = (Vec::new(), 0, 0);
+    let at_most = if db.misses() { SCAN_LIMIT } else { usize::MAX };
+    let count = usize::try_from(options.count).unwrap_or(usize::MAX).min(at_most);
+    let most_due = if db.edition() < Edition::Fifth { usize::MAX } else { count.max(SCAN_LIMIT) };
+    let (mut found, mut seen, mut due, mut empty) = (Vec::new(), 0, 0, 0);
     loop {
         let before = seen;
-        cursor = db.scan(cursor, &mut |key, entry| {
+        cursor = db.scan_counting(cursor, &mut due, &mut |key, entry| {
             seen += 1;
             let typed = options
                 .type_name
@@ -134,29 +133,34 @@ fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
                 found.push(Reply::bulk(key));
             }
         });
-        due += i64::from(seen == before);
-        if cursor == 0 || seen >= count || due >= most_due {
+        empty += usize::from(seen == before);
+        let passed = if db.edition() < Edition::Thirteenth { empty } else { due };
+        if cursor == 0 || seen >= count || passed >= most_due {
             return db.work().check().map(|()| answer(cursor, found));
         }
     }
 }
 
 /// The first living key from a position that the seed names. Not quite uniform: a key is the likelier the
-/// larger the gap before its hash, as in Redis one is in a shorter chain.
+/// larger the gap before its hash, as in Redis one is in a shorter chain. Amid too many that are due, any will do.
 fn randomkey(db: &View<'_>, _: &Args) -> Result<Reply, Reply> {
-    for start in [db.cx().seed, 0] {
-        let (mut found, mut cursor) = (None, start);
-        loop {
-            cursor = db.scan(cursor, &mut |key, _| {
+    let most_due = if db.edition() < Edition::Thirteenth { usize::MAX } else { SCAN_LIMIT };
+    let (mut found, mut due) = (None, 0);
+    for mut cursor in [db.cx().seed, 0] {
+        while found.is_none() && due < most_due {
+            cursor = db.scan_counting(cursor, &mut due, &mut |key, _| {
                 found.get_or_insert_with(|| Reply::bulk(key));
             });
-            if found.is_some() || cursor == 0 {
+            if cursor == 0 {
                 break;
             }
         }
-        if let Some(key) = found {
-            return Ok(key);
-        }
     }
-    Ok(Reply::Null)
+    if found.is_some() || due < most_due {
+        return Ok(found.unwrap_or(Reply::Null));
+    }
+    let lost = Reply::err("ERR nearly all keys have just expired: ask again when they are removed");
+    db.any_left()
+        .map(|key| key.map_or(Reply::Null, Reply::bulk))
+        .map_err(|()| db.work().hinder(lost))
 }

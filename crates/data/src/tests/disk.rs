@@ -41,12 +41,15 @@ impl Far {
 
     pub(super) fn prepare(&mut self, needs: &Needs, now_ms: u64) {
         for _ in 0..1_000 {
-            if self.db.prepare(needs.clone(), now_ms, &mut Vec::new).is_ok() {
+            if self.db.prepare(needs.clone(), (now_ms, self.db.edition()), &mut Vec::new).is_ok() {
                 return;
             }
             self.hear();
             while !self.answers.is_empty()
-                && self.db.prepare(needs.clone(), now_ms, &mut Vec::new).is_err()
+                && self
+                    .db
+                    .prepare(needs.clone(), (now_ms, self.db.edition()), &mut Vec::new)
+                    .is_err()
             {
                 self.hear();
             }
@@ -282,6 +285,37 @@ fn a_scan_loads_few_of_many_keys_that_are_due() {
     assert!(loaded < 1_000, "{loaded} keys for a page of ten");
 }
 
+/// Those of an entry may not fall short, and once loaded all that were due.
+#[test]
+fn a_write_that_goes_through_keys_loads_few_of_many_that_are_due() {
+    for (last, drawn) in [("px 5", "Null"), ("px 500", "last"), ("", "just expired")] {
+        let (mut far, mut near) = (Far::new(), Db::new(1 << 20));
+        let lines = (0..20_000).map(|n| format!("set k{n} v px 5"));
+        for (n, line) in (1..).zip(lines.chain([format!("set last v {last}")])) {
+            execute(&mut far.db, at(1, n), &args(line.trim()));
+            execute(&mut near, at(1, n), &args(line.trim()));
+        }
+        for line in ["scan 0", "randomkey"] {
+            while far.db.in_memory() > far.db.expiry_bytes() {
+                far.db.trim(0);
+                far.hear();
+            }
+            let (cx, command) = (Context { committed_ms: 100, ..at(100, 30_000) }, args(line));
+            let needs = far.needs(cx, &command);
+            [&mut far.db, &mut near].into_iter().for_each(|db| db.begin(Edition::NEWEST));
+            assert!(far.db.burden(needs.clone(), 100, Edition::NEWEST).bytes < 300_000);
+            far.prepare(&needs, 100);
+            let reply = execute(&mut far.db, cx, &command);
+            assert_eq!(reply, execute(&mut near, cx, &command));
+            let said = match reply {
+                wire::resp::Reply::Bulk(key) => String::from_utf8_lossy(&key).into_owned(),
+                other => format!("{other:?}"),
+            };
+            assert!(line != "randomkey" || said.contains(drawn), "{said}");
+        }
+    }
+}
+
 #[test]
 fn large_collections_grow_no_more_on_disk_nor_in_a_replay_of_its_log() {
     use stdx::Edition::{Second, Third};
@@ -324,7 +358,9 @@ fn the_engine_builds_collections_that_take_long() {
         far.hear();
     }
     let keys = vec![b"few".to_vec(), b"many".to_vec()];
-    far.db.prepare(Needs { keys, stretches: Vec::new() }, 1, &mut Vec::new).unwrap_err();
+    far.db
+        .prepare(Needs { keys, stretches: Vec::new() }, (1, Edition::NEWEST), &mut Vec::new)
+        .unwrap_err();
     let answer = far.engine.carry_out(far.db.take_asks().remove(0)).unwrap().unwrap();
     let Answer::Loaded { entries, .. } = &answer else { panic!("{answer:?}") };
     assert!(matches!(entries[..], [(_, Some(Stored::Encoded(_))), (_, Some(Stored::Built(_)))]));

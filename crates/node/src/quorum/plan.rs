@@ -145,7 +145,7 @@ impl Plan {
         }
         let offer = offer::of_versions(spec);
         let walk = matches!(offer, Offer::Walks | Offer::Clears)
-            .then(|| Walk::of(spec, &args))
+            .then(|| Walk::of(spec, &args, now))
             .transpose()?;
         let keys: Vec<Bytes> = match &walk {
             Some(_) => walk::anywhere(),

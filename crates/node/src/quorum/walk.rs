@@ -6,7 +6,7 @@ use super::answer::Answer;
 use super::plan::{Plan, Task, at};
 use clock::Dots;
 use data::{Db, Spec};
-use stdx::{Bytes, Now};
+use stdx::{Bytes, Digest, Now};
 use wire::resp::{Args, Reply};
 
 /// So many keys are asked for at a time if the command does not say.
@@ -18,6 +18,8 @@ pub(super) struct Walk {
     args: Args,
     /// From which hash on it goes on; none if it is through.
     next: Option<u64>,
+    /// RANDOMKEY: where it looks once more, if the first keys that it finds are not all there are.
+    leap: Option<u64>,
     /// Kept of those that were found, if the reply is about them.
     found: Vec<Bytes>,
     /// How many were found.
@@ -35,7 +37,7 @@ pub(super) fn anywhere() -> Vec<Bytes> {
 
 impl Walk {
     /// An error if its cursor is none, or it would delete with words that mean nothing.
-    pub(super) fn of(spec: &Spec, args: &Args) -> Result<Walk, Reply> {
+    pub(super) fn of(spec: &Spec, args: &Args, now: Now) -> Result<Walk, Reply> {
         let cursor = || core::str::from_utf8(args.get(1)).ok()?.parse::<u64>().ok();
         let first = match spec.name {
             "scan" => cursor().ok_or_else(|| Reply::err("ERR invalid cursor"))?,
@@ -48,7 +50,8 @@ impl Walk {
             _ => 0,
         };
         let (args, next, found) = (args.clone(), Some(first), Vec::new());
-        Ok(Walk { args, next, found, count: 0, deletes: false, seen: Dots::default() })
+        let leap = Some(Digest::of(&now.mono.0.to_le_bytes()));
+        Ok(Walk { args, next, leap, found, count: 0, deletes: false, seen: Dots::default() })
     }
 
     /// Whether it deletes what it finds.
@@ -95,6 +98,8 @@ impl Walk {
             self.count += keys.len() as u64;
             if self.args.is(0, "keys") {
                 self.found.extend(keys.into_iter().filter(|key| data::glob(self.args.get(1), key)));
+            } else if self.args.is(0, "randomkey") {
+                self.draw(keys);
             } else if !self.args.is(0, "dbsize") {
                 self.found.extend(keys);
             }
@@ -103,6 +108,16 @@ impl Walk {
             self.deletes = false;
         }
         (self.next.is_some() && !self.scans()).then(anywhere)
+    }
+
+    /// RANDOMKEY has a step's keys: it goes on only until it has some, and then leaps.
+    fn draw(&mut self, keys: Vec<Bytes>) {
+        if !keys.is_empty() {
+            self.next = self.next.and(self.leap.take());
+            self.found = keys;
+        } else if !self.found.is_empty() {
+            self.next = None;
+        }
     }
 
     /// What the client hears. SCAN runs as elsewhere, on a table that holds nothing but these keys.

@@ -55,3 +55,23 @@ fn all_keys_are_found_once_in_one_partition_and_in_many() {
         assert_eq!(trio.run(2, 1, &["MGET a cart:1"]), "*2 $-1 $-1");
     }
 }
+
+#[test]
+fn a_random_key_of_many_is_found_in_two_steps() {
+    let mut cluster = leaders::Cluster::new(3, leaders::planted(Planted::NONE));
+    cluster.pass(3_000);
+    cluster.does(CART);
+    (0..6_000).for_each(|n| cluster.run(0, &format!("SET cart:{n} 1")));
+    cluster.run(0, "SELECT cart");
+    let mut time_of = |line: &str| {
+        let began = cluster.now();
+        (cluster.says_at(0, line), cluster.now() - began)
+    };
+    let all = time_of("DBSIZE").1;
+    let (keys, times): (Vec<String>, Vec<u64>) = (0..30).map(|_| time_of("RANDOMKEY")).unzip();
+    assert!(times.iter().all(|it| it * 2 <= all), "{times:?} of {all} ms");
+    let hash = |said: &String| stdx::Digest::of(said.rsplit(' ').next().unwrap().as_bytes());
+    let quarters: alloc::collections::BTreeSet<u64> =
+        keys.iter().map(|it| hash(it) >> 62).collect();
+    assert_eq!(quarters.len(), 4, "{keys:?}");
+}
