@@ -110,7 +110,17 @@ impl Node {
             group => {
                 let leader = group.and_then(|group| group.leader_node());
                 self.send_answer(id, asker, Outcome::NotLeader(leader), out);
+                self.asked_astray(now, id, out);
             }
+        }
+    }
+
+    /// Another node's gateway has come here: perhaps since it has waited for the leader in vain, and has no replica
+    /// that could stand.
+    pub(crate) fn asked_astray(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let follows = self.groups.get(&id).filter(|group| !group.raft.is_leading());
+        if follows.and_then(|group| group.leader_node()).is_some_and(|it| !self.is_responsive(it)) {
+            self.doubt_leader(now, id, out);
         }
     }
 }

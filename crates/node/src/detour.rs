@@ -4,17 +4,19 @@
 //! cut, and what fills it must not go to the links that a majority depends on. Only who listens can tell the two
 //! apart. So a node takes the way if nothing at all has come over the link, and says in each interval that it hears
 //! nothing ([`Content::Unheard`]); the peer answers the way that came. When neither is renewed, both use the link.
+//! Of one that flaps (`flaps`) both go on saying so, for as long as each hears the other say it along the same way.
 //!
 //! A packet is wrapped as it leaves, so nothing above knows: consensus, requests, moves and quorums all see a link that
 //! is slower. Who passes it on does not open it, and sends it straight to its receiver, so none goes in a circle. There
 //! it is admitted as if it had come by itself (`identity`).
 
 use crate::api::Event;
+use crate::flaps::Flaps;
 use crate::level::DETOURS;
 use crate::liveness::PERIOD;
 use crate::message::{Content, Packet};
 use crate::state::Node;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use protocol::Effects;
 use stdx::{Bytes, Instant, Mutant, NodeId, Now};
 
@@ -26,10 +28,19 @@ const KEPT: u32 = PERIOD;
 /// The ways that are taken.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Detours {
-    /// To whom; through whom, and until when.
-    ways: BTreeMap<NodeId, (NodeId, Instant)>,
+    ways: BTreeMap<NodeId, Way>,
+    /// How often the link to each has failed.
+    flaps: BTreeMap<NodeId, Flaps>,
     /// When they are next renewed.
     next: Instant,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Way {
+    via: NodeId,
+    until: Instant,
+    /// When it was last seen to work.
+    proved: Instant,
 }
 
 impl Content {
@@ -42,7 +53,7 @@ impl Content {
 impl Node {
     /// Through whom a peer is reached, if not directly.
     pub(crate) fn via(&self, node: NodeId) -> Option<NodeId> {
-        self.detours.ways.get(&node).map(|(via, _)| *via)
+        self.detours.ways.get(&node).map(|way| way.via)
     }
 
     /// To whom a packet for `to` is given; wrapped, if that is another.
@@ -92,34 +103,58 @@ impl Node {
             return;
         }
         self.detours.next = now.mono + self.config.heartbeat;
-        for (peer, via) in self.unheard(now).collect::<Vec<_>>() {
-            self.take_detour(now, (peer, via), out);
+        let unheard: BTreeMap<NodeId, NodeId> = self.unheard(now).collect();
+        for (peer, via) in &unheard {
+            self.take_detour(now, (*peer, *via), out);
+            self.detours.flaps.entry(*peer).or_default().go_on(now);
+        }
+        let held = self.detours.ways.keys().filter(|peer| self.holds_down(now, **peer));
+        for peer in held.chain(unheard.keys()).copied().collect::<BTreeSet<NodeId>>() {
+            let way = self.detours.ways.get_mut(&peer).expect("just seen, or taken");
+            way.until = now.mono + self.config.heartbeat * KEPT;
             // Early: it promises nothing.
             out.send_early(peer, self.packet(Content::Unheard));
         }
         let stays = self.config.planted.is(Mutant::KeepDetour);
-        let is_over = |_: &NodeId, (_, until): &mut (NodeId, Instant)| *until <= now.mono && !stays;
-        for (peer, _) in self.detours.ways.extract_if(.., is_over) {
+        for (peer, _) in self.detours.ways.extract_if(.., |_, way| way.until <= now.mono && !stays)
+        {
             Node::event(out, Event::Detour { peer, via: None });
         }
+        self.detours.flaps.retain(|peer, _| self.cluster.nodes.get(*peer).is_some());
+    }
+
+    /// Whether the way to a peer is kept although its link may work: that flaps, and the way is known to be good.
+    fn holds_down(&self, now: Now, peer: NodeId) -> bool {
+        let Detours { ways, flaps, .. } = &self.detours;
+        let is_good = |way: &Way| now.mono.since(way.proved) < self.config.heartbeat * DEAF;
+        flaps.get(&peer).is_some_and(|it| it.is_held_down(now, &self.config))
+            && ways.get(&peer).is_some_and(is_good)
     }
 
     fn take_detour(&mut self, now: Now, (peer, via): (NodeId, NodeId), out: &mut Effects<Node>) {
-        let until = now.mono + self.config.heartbeat * KEPT;
-        if self.detours.ways.insert(peer, (via, until)).is_none_or(|(before, _)| before != via) {
+        let way = Way { via, until: now.mono + self.config.heartbeat * KEPT, proved: now.mono };
+        let before = self.detours.ways.insert(peer, way);
+        if out.link(peer).is_some_and(|link| link.carried < link.queued) {
+            self.detours.flaps.remove(&peer); // It may only be full, and what fills it is not for others' links.
+        } else if before.is_none() {
+            self.detours.flaps.entry(peer).or_default().add(now, &self.config);
+        }
+        if before.is_none_or(|it| it.via != via) {
             Node::event(out, Event::Detour { peer, via: Some(via) });
         }
     }
 
     /// A peer says, by way of `by`, that it hears nothing of this node. A way of one's own goes first, or the two
-    /// would take turns.
+    /// would take turns; of two that are only held, that of the lower number.
     pub(crate) fn hear_unheard(
         &mut self,
         now: Now,
         (peer, by): (NodeId, NodeId),
         out: &mut Effects<Node>,
     ) {
-        if by != peer && self.unheard(now).all(|(node, _)| node != peer) {
+        let insists =
+            self.identity.node < peer && self.holds_down(now, peer) && self.via(peer) != Some(by);
+        if by != peer && !insists && self.unheard(now).all(|(node, _)| node != peer) {
             self.take_detour(now, (peer, by), out);
         }
     }

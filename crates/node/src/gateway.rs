@@ -12,6 +12,7 @@
 //! | `route` | which group serves a command |
 //! | `spread` | one command over several groups, each key by itself |
 //! | `ops` | requests to groups: sent, sent again, answered, given up |
+//! | `abroad` | who leads a group that has no replica here |
 //! | `writes` | which writes are open, and which wait behind one that was given up |
 //! | `finish`, `expire` | from outcomes to replies; if none came in time |
 //! | `hang_up` | errors that close the connection instead |
@@ -37,6 +38,7 @@
 //! | `reshard` | KEYSPACE SPLIT, KEYSPACE MERGE, KEYSPACE PLACE |
 //! | `show`, `explain` | KEYSPACE SHOW, KEYSPACE EXPLAIN |
 
+mod abroad;
 mod acl;
 mod alter;
 mod backup;

@@ -17,6 +17,7 @@
 //! | `nodes`, `invitation` | nodes that come and go: the register followed; how a newcomer begins |
 //! | `liveness` | who answers, by the gossip of all |
 //! | `detour` | around a link that is cut |
+//! | `flaps` | a peer or a link that fails again and again is trusted later each time |
 //! | `peers` | who is alive, for groups without anything to do |
 //! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node; or as an operator says |
 //! | `census` | what is known of all groups without a look at each |
@@ -79,6 +80,7 @@ mod damage;
 mod detour;
 mod evidence;
 mod expiry;
+mod flaps;
 mod freight;
 mod gateway;
 mod gather;

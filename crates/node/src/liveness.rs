@@ -135,6 +135,13 @@ impl Node {
     pub(crate) fn hear_of_life(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
         if !self.liveness.doubted.is_empty() && self.is_dead(node) {
             self.remind(now, node, out);
+            // To be deaf is to be away.
+            let lately = self.lately();
+            match self.alive.flaps(node) {
+                Some(flaps) if flaps.since(now) < lately => flaps.go_on(now),
+                Some(flaps) => flaps.add(now, &self.config),
+                None => {}
+            }
         }
     }
 
@@ -215,6 +222,11 @@ impl Node {
     /// Whether gossip has given a node up.
     pub(crate) fn is_dead(&self, node: NodeId) -> bool {
         self.standing(node).is_some_and(|standing| !standing.may_live())
+    }
+
+    /// Whether it is known to hear as well as to speak. Only SWIM asks.
+    pub(crate) fn is_responsive(&self, node: NodeId) -> bool {
+        self.config.detector == Detector::Swim && self.standing(node) == Some(Standing::Alive)
     }
 
     /// Whether somebody has asked it in vain, and it may still contradict.

@@ -25,6 +25,7 @@
 //! Whether a node answers anybody at all is for `liveness` to say.
 
 use crate::api::{Config, Detector, PeerStatus};
+use crate::flaps::Flaps;
 use crate::message::{Content, GroupId};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
@@ -55,6 +56,9 @@ pub(crate) struct Peers(BTreeMap<NodeId, Peer>);
 struct Peer {
     ear: Ear,
     silent: bool,
+    /// A request has waited for it in vain, and nothing has come since.
+    has_failed: bool,
+    flaps: Flaps,
     /// When anything last came over its own link (`detour`).
     came: Instant,
     /// When anything last left for it, and when [`ALIVE`] did.
@@ -82,6 +86,8 @@ impl Peer {
         Peer {
             ear,
             silent: false,
+            has_failed: false,
+            flaps: Flaps::default(),
             came: never,
             told: never,
             said: None,
@@ -94,6 +100,7 @@ impl Peer {
     /// A packet has come. From one that leads here there is one in each interval at least, so a longer pause says how
     /// they arrive; a shorter one only that there was more to say.
     fn hear(&mut self, now: Instant, interval: Duration, leads: impl FnOnce() -> bool) {
+        self.has_failed = false;
         if now.since(self.ear.heard()) * 2 >= interval && leads() {
             self.ear.hear(now);
         } else {
@@ -147,6 +154,28 @@ impl Peers {
     /// Whether nothing was heard of a peer for long.
     pub(crate) fn is_silent(&self, node: NodeId) -> bool {
         self.0.get(&node).is_none_or(|peer| peer.silent)
+    }
+
+    /// A request has waited for the peer for so long. If it has said nothing else either, others need not find that out.
+    pub(crate) fn waited_for(&mut self, now: Now, node: NodeId, waited: Duration) {
+        if let Some(peer) = self.0.get_mut(&node) {
+            peer.has_failed |= now.mono.since(peer.ear.heard()) >= waited;
+        }
+    }
+
+    /// Whether it is silent, or has let a request wait.
+    pub(crate) fn is_missed(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_none_or(|peer| peer.silent || peer.has_failed)
+    }
+
+    /// How often it has been away of late.
+    pub(crate) fn flaps(&mut self, node: NodeId) -> Option<&mut Flaps> {
+        self.0.get_mut(&node).map(|peer| &mut peer.flaps)
+    }
+
+    /// Whether it has been away so often that it had better lead nothing yet.
+    pub(crate) fn is_unsteady(&self, now: Now, node: NodeId, config: &Config) -> bool {
+        self.0.get(&node).is_some_and(|peer| peer.flaps.is_held_down(now, config))
     }
 
     /// Whether anything was heard of a peer within so long.
@@ -204,6 +233,9 @@ impl Node {
         let peer = self.alive.0.entry(from).or_insert_with(|| Peer::new(now, &self.config));
         let leads = || self.census.led_by(from).next().is_some();
         peer.hear(now.mono, self.config.heartbeat, leads);
+        if (reborn || back) && peer.came > Instant(0) {
+            peer.flaps.add(now, &self.config);
+        }
         if by == from {
             peer.came = now.mono;
         }

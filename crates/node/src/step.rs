@@ -195,6 +195,7 @@ impl Node {
             Content::Read { group, ticket, body } => {
                 let asker = Asker { node: from, life: packet.life, number: ticket };
                 self.start_read(now, group, (asker, false), body, out);
+                self.asked_astray(now, group, out);
             }
             Content::Answer { group, number, life, outcome, .. } => {
                 let any = self.config.planted.is(Mutant::AnswerOfEarlierLife);

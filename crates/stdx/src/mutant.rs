@@ -187,6 +187,8 @@ pub enum Mutant {
     GiveAgain,
     /// node: a leader that has to go chooses a replica that is being rebuilt, or has declined before, as soon as any.
     HeirInQuarantine,
+    /// node: a peer or a link that fails again and again is relied on as soon as it is back.
+    TrustFlapping,
     /// node: chunks of snapshots leave as fast as they are asked for.
     SendAtOnce,
     /// node: a slow transfer keeps its view, whatever the log weighs meanwhile.

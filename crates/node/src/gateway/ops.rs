@@ -8,13 +8,9 @@ use protocol::Effects;
 use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// A request without an answer is sent again after this long: a lost message costs no more than an election.
-const RETRY: Duration = Duration::from_millis(300);
+pub(super) const RETRY: Duration = Duration::from_millis(300);
 /// What lets others go first waits so long.
 const SOON: Duration = Duration::from_micros(100);
-/// Nodes that know no better pass a request around in a circle. One that was turned away so often rests for a
-/// heartbeat; and after so often it waits for its retry.
-const AT_ONCE: u8 = 3;
-const REBUFFS: u8 = 6;
 /// One that waits for an element is asked about after this long, in case the answer was lost.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
@@ -127,7 +123,7 @@ impl Node {
     }
 
     /// Sends a request to whoever leads its group, if anyone is known to.
-    fn submit(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
+    pub(super) fn submit(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         let Some(op) = self.gateway.ops.get(&number) else { return };
         let (id, write) = (op.group, op.write);
         if self.gateway.writes.is_held(id, number) {
@@ -207,38 +203,6 @@ impl Node {
         while let Some(number) = self.gateway.writes.freed.pop_front() {
             self.submit(now, number, out);
         }
-    }
-
-    /// No replica here: ask the last known leader, else the members in turn.
-    fn submit_abroad(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
-        let op = &self.gateway.ops[&number];
-        let id = op.group;
-        let Some(partition) = self.catalog().partition(id) else { return };
-        let is_new = op.write && !op.sent && matches!(op.owner, Owner::Conn(..));
-        let is_led = self.hints.get(&id).is_some_and(|node| !self.is_down(*node));
-        if is_new && !is_led && partition.is_lost_without(|node| self.is_down(node)) {
-            return; // As beside a replica without a leader: if its time runs out, it is known not to be done.
-        }
-        let me = self.identity.node; // Its replica, if it has one, does not know who leads.
-        let members = partition.members.iter().map(|(_, node)| *node).filter(|node| *node != me);
-        let mut members: Vec<NodeId> = members.collect();
-        // Each node speaks to each now and then: no need to wait for one that has not, while another can say who leads.
-        let patience = self.told_within() * 2;
-        let lives = |node: &NodeId| self.alive.is_heard(now, *node, patience);
-        if members.iter().any(lives) {
-            members.retain(lives);
-        }
-        if members.is_empty() {
-            return;
-        }
-        let guess = self.hints.get(&id).copied().filter(|node| members.contains(node));
-        // Not again one that has not answered, nor one that hands over all it leads: it may be about to stop.
-        let is_likely = |node: &NodeId| op.asked != Some(*node) && !self.leaders.is_slow(*node);
-        if members.iter().any(is_likely) {
-            members.retain(is_likely);
-        }
-        let target = guess.unwrap_or_else(|| *self.rng.pick(&members));
-        self.send_to(now, number, target, out);
     }
 
     /// See [`Node::send_to`].
@@ -328,7 +292,7 @@ impl Node {
                 // One that may wait is answered from the state, by a leader that sleeps on.
                 let (id, wakes) = (op.group, !matches!(op.operation, Operation::Wait { .. }));
                 if !self.follows(id) {
-                    self.take_silence(number);
+                    self.take_silence(now, number);
                 } else if wakes {
                     self.doubt_leader(now, id, out);
                 }
@@ -340,16 +304,6 @@ impl Node {
         let soon = self.timers.get(Timer::Retry).filter(|at| *at == now.mono + SOON);
         let again = self.gateway.ops.values().filter_map(|op| op.again).filter(|at| *at > now.mono);
         self.timers.set(Timer::Retry, soon.or(again.chain(next).min()));
-    }
-
-    /// Who was asked has said nothing, so another member is tried. To one who waits nothing is said until it asks.
-    fn take_silence(&mut self, number: u64) {
-        let Some(op) = self.gateway.ops.get_mut(&number) else { return };
-        op.is_reminded = op.waits && !op.is_reminded;
-        let (group, asked) = (op.group, op.asked);
-        if !op.is_reminded {
-            self.unhint(group, asked);
-        }
     }
 
     /// The planted bug: what was sent once goes to the keyspace's next partition now.
@@ -438,50 +392,6 @@ impl Node {
             Owner::Handover(name) => self.handover_told(now, (&name, number), &outcome),
             Owner::Reshard(name) => self.reshard_step(now, (&name, number), &outcome, out),
             Owner::Declaration(name) => self.declaration_step(now, (&name, number), outcome, out),
-        }
-    }
-
-    /// It was not executed there. It is sent on at once if another node is named, and within a heartbeat if none is:
-    /// most handovers are over by then.
-    fn redirect(&mut self, now: Now, number: u64, leader: Option<NodeId>, out: &mut Effects<Node>) {
-        let me = self.identity.node;
-        let Some(group) = self.gateway.ops.get(&number).map(|op| op.group) else { return };
-        let follows = self.follows(group);
-        let Some(op) = self.gateway.ops.get_mut(&number) else { return };
-        op.appended = None;
-        if follows {
-            if core::mem::take(&mut op.here) {
-                self.submit(now, number, out); // The replica here could not, but its leader may.
-            }
-            return; // Our own replica will know.
-        }
-        let (asked, leader) = (op.asked, leader.filter(|node| *node != me));
-        if leader == asked {
-            return; // The answer to an earlier try.
-        }
-        // Who names nobody may have too much to do: that costs all the tries up to the next rest.
-        let tries = if leader.is_some() { 1 } else { AT_ONCE - op.rebuffs % AT_ONCE };
-        (op.rebuffs, op.again) = (op.rebuffs.saturating_add(tries), None);
-        if op.rebuffs > REBUFFS {
-            return self.unhint(group, asked);
-        }
-        if op.rebuffs % AT_ONCE == 0 {
-            // At one moment for many: each retry looks at all requests.
-            let grain = u64::try_from(self.config.heartbeat.as_nanos() / 2).unwrap_or(0).max(1);
-            let again = *op.again.insert(Instant((now.mono.0 + grain).next_multiple_of(grain)));
-            self.timers.no_later(Timer::Retry, again);
-        }
-        let Some(node) = leader else { return self.unhint(group, asked) };
-        self.hints.insert(group, node);
-        if self.gateway.ops[&number].again.is_none() {
-            self.send_to(now, number, node, out);
-        }
-    }
-
-    /// `node` does not lead the group. Another request may have found out who does.
-    fn unhint(&mut self, group: GroupId, node: Option<NodeId>) {
-        if self.hints.get(&group).copied() == node {
-            self.hints.remove(&group);
         }
     }
 }

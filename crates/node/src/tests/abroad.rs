@@ -54,3 +54,50 @@ fn who_waits_does_not_make_its_node_forget_the_leader() {
     cluster.pass(4_000);
     assert_ne!(cluster.core(3).hints.get(&group), Some(&NodeId(1)));
 }
+
+#[test]
+fn a_dead_leader_of_many_partitions_is_waited_for_once() {
+    let mut cluster = placement::cluster(&[""; 6], |it| it);
+    cluster.does("KEYSPACE CREATE k PARTITIONS 48");
+    cluster.pass(20_000);
+    let ask_all = |cluster: &mut Cluster| {
+        let began = cluster.now();
+        (0..200).for_each(|key| cluster.run(5, &format!("GET k:{key}")));
+        cluster.now() - began
+    };
+    let usual = ask_all(&mut cluster);
+    cluster.crash(1);
+    let more = ask_all(&mut cluster) - usual;
+    assert!(more < 900, "{more} ms");
+}
+
+#[test]
+fn a_request_that_waits_for_a_dead_leader_finds_the_next_soon() {
+    for moment in 0..12 {
+        let (mut cluster, group) = slowly_copied(Planted::NONE, crate::LEVEL);
+        cluster.pass(moment * 37);
+        cluster.run(3, "SET k0:a 1");
+        cluster.crash(0);
+        cluster.heard[3].clear();
+        cluster.ask(3, "SET k0:a 2");
+        cluster.pass(450); // It is missed at the first retry.
+        while !cluster.leaders().contains_key(&group) {
+            cluster.pass(1);
+        }
+        cluster.pass(120);
+        assert_eq!(cluster.heard[3], "+OK\r\n", "at moment {moment}");
+    }
+}
+
+#[test]
+fn a_quiet_leader_that_is_deaf_is_replaced_for_a_node_without_a_replica() {
+    for line in ["SET k0:a 1", "GET k0:a"] {
+        let mut cluster = four();
+        cluster.run(3, "GET k0:a");
+        cluster.pass(3_000);
+        cluster.cut = (2..=4).map(|it| (NodeId(it), NodeId(1))).collect();
+        let began = cluster.now();
+        assert!(!cluster.says_at(3, line).starts_with('-'));
+        assert!(cluster.now() - began < 2_000, "{} ms", cluster.now() - began);
+    }
+}

@@ -295,3 +295,43 @@ fn a_link_that_fails_for_a_moment_deposes_no_quiet_leader() {
         assert_eq!(terms(cluster.core(2)), before, "cut for {millis} ms");
     }
 }
+
+/// The link between the leader and a client's node is cut for 1.5 s and works for one: in how many of ten such times a
+/// write waits.
+fn flapping(nodes: usize, both_ways: bool, planted: Planted) -> (Cluster, usize, usize) {
+    let mut cluster = cluster(nodes as _, Detector::Swim, planted);
+    cluster.does("KEYSPACE LEADER default TO 1");
+    let mut waits = 0;
+    for _ in 0..10 {
+        cluster.cut = [(id(0), id(1)), (id(1), id(0))][..1 + usize::from(both_ways)].to_vec();
+        let began = cluster.now();
+        cluster.run(1, "SET a 1");
+        waits += usize::from(cluster.now() - began > 50);
+        cluster.pass((began + 1_500).saturating_sub(cluster.now()));
+        cluster.cut.clear();
+        cluster.pass(1_000);
+    }
+    let via = cluster.core(1).via(id(0)).map_or(0, |it| it.0 as usize - 1);
+    (cluster, waits, via)
+}
+
+#[test]
+fn a_link_that_flaps_is_left_alone_until_it_has_been_steady() {
+    for (nodes, both_ways) in [(3, true), (3, false), (5, true), (5, false)] {
+        let (mut cluster, waits, _) = flapping(nodes, both_ways, Planted::NONE);
+        assert!(waits <= 4, "{waits} of {nodes} nodes, both ways: {both_ways}");
+        cluster.pass(41_000);
+        assert_eq!(cluster.detours(), []);
+    }
+    assert_eq!(flapping(3, true, Planted::one(Mutant::TrustFlapping)).1, 10);
+}
+
+#[test]
+fn a_way_that_is_only_held_is_left_when_it_fails() {
+    let (mut cluster, _, via) = flapping(3, true, Planted::NONE);
+    assert_eq!(via, 2);
+    cluster.crash(via);
+    cluster.pass(800);
+    assert_eq!(cluster.detours(), []);
+    assert!(cluster.serves_all());
+}

@@ -322,6 +322,36 @@ fn leaders_even_out_after_a_crash_and_a_return_and_rest() {
 }
 
 #[test]
+fn a_node_that_comes_and_goes_leads_nothing_until_it_stays() {
+    let deafen = |cluster: &mut Cluster| {
+        cluster.cut = vec![(NodeId(1), NodeId(3)), (NodeId(2), NodeId(3))];
+        (0..11).for_each(|i| cluster.run(0, &format!("SET k{i}:a 1")));
+        cluster.pass(4 * SECOND);
+        cluster.cut.clear();
+    };
+    let restart = |cluster: &mut Cluster| {
+        cluster.crash(2);
+        cluster.pass(SECOND);
+        cluster.start(2);
+    };
+    for fails in [deafen, restart] {
+        for (bug, leads) in [(Planted::NONE, false), (Planted::one(Mutant::TrustFlapping), true)] {
+            let mut cluster = Cluster::new(3, planted(bug));
+            (0..11).for_each(|i| cluster.run(0, &format!("KEYSPACE CREATE k{i}")));
+            let mut led = 0;
+            for round in 0..12 {
+                fails(&mut cluster);
+                cluster.pass(4 * SECOND);
+                led += cluster.spread()[2] * usize::from(round > 2);
+            }
+            assert_eq!(led > 0, leads, "{led}");
+            cluster.pass(50 * SECOND);
+            cluster.even().unwrap();
+        }
+    }
+}
+
+#[test]
 fn the_leader_of_an_only_keyspace_stays_where_it_is() {
     let mut cluster = Cluster::new(3, planted(Planted::NONE));
     cluster.run(0, "SET a 1");
