@@ -18,8 +18,8 @@ const GLANCE: Duration = Duration::from_millis(5);
 pub(crate) struct Seed {
     address: String,
     login: Login,
-    /// It has no `requirepass`, and its login does not show that the seed has none either.
-    may_be_too_open: bool,
+    /// Its `requirepass`, or that it has none, unless the login shows that the seed agrees.
+    untried: Option<Option<String>>,
     cluster: String,
     reached: Address,
     zone: String,
@@ -32,7 +32,7 @@ impl Seed {
         Some(Seed {
             address: config.seed.clone()?,
             login: user.cloned().unwrap_or_else(|| Login::by(config.requirepass.clone())),
-            may_be_too_open: user.is_some() && config.requirepass.is_none(),
+            untried: user.map(|_| config.requirepass.clone()),
             cluster: config.cluster.clone(),
             reached: config.address.clone(),
             zone: config.zone.clone(),
@@ -55,7 +55,7 @@ impl Seed {
 
     /// Asks until it is answered. To ask again is safe: the same disk gets the same number.
     fn ask(self, disk: u64) -> Result<Invitation, String> {
-        let Seed { address, login, may_be_too_open, cluster, reached, zone, replaces } = self;
+        let Seed { address, login, untried, cluster, reached, zone, replaces } = self;
         let newcomer =
             Newcomer { cluster, disk, address: reached, zone, level: node::LEVEL, replaces };
         let letter = wire::encode(&Letter::Newcomer(newcomer));
@@ -63,7 +63,7 @@ impl Seed {
         let mut told = String::new();
         loop {
             let answer = Client::within(&address, &login, PATIENCE).and_then(|mut client| {
-                if may_be_too_open && has_requirepass(&mut client)? {
+                if untried == Some(None) && has_requirepass(&mut client)? {
                     return Ok(Reply::err(format!(
                         "ERR {address} has `requirepass`: set it here too"
                     )));
@@ -74,6 +74,7 @@ impl Seed {
                 Ok(Reply::Bulk(bytes)) => match wire::decode_all(&bytes) {
                     Ok(Letter::Invitation(invitation)) => {
                         tracing::info!(node = %invitation.node, seed = address, "joining");
+                        untried.flatten().into_iter().for_each(|it| try_out(&address, it));
                         return Ok(invitation);
                     }
                     _ => return Err(format!("{address} answers what this version cannot read")),
@@ -104,4 +105,12 @@ impl Seed {
 fn has_requirepass(seed: &mut Client) -> Result<bool, String> {
     let settings = Fields::of(seed.ask(&["CONFIG", "GET", "requirepass"])?);
     Ok(!settings.text("requirepass")?.is_empty())
+}
+
+/// One that differs from the others' is a second key to the cluster.
+fn try_out(seed: &str, requirepass: String) {
+    let tried = Client::connect(seed, &Login::by(Some(requirepass)));
+    if tried.is_err_and(|it| it.starts_with("WRONGPASS")) {
+        tracing::warn!(seed, "`requirepass` differs from the seed's, unless `default` is off");
+    }
 }

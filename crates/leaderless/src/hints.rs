@@ -65,7 +65,7 @@ pub(crate) struct Hints {
     /// What all of them have met: a session that has written here goes on here, whichever key it reads.
     pub(crate) met: Dots,
     bytes: usize,
-    due: Due,
+    pub(crate) due: Due,
     /// How many each owner is owed, if any.
     debts: BTreeMap<NodeId, usize>,
     offers: BTreeMap<u64, Offer>,

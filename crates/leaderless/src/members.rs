@@ -159,6 +159,7 @@ impl Leaderless {
     /// Nobody needs the replica any more.
     pub fn dissolve(mut self) -> Litter {
         self.litter.add(core::mem::take(&mut self.hints.keys));
+        self.litter.add(core::mem::take(&mut self.hints.due.0));
         self.forget_keys();
         self.litter
     }

@@ -28,19 +28,12 @@ const KEPT: u32 = PERIOD;
 /// The ways that are taken.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Detours {
-    ways: BTreeMap<NodeId, Way>,
+    /// To whom; through whom, and until when.
+    ways: BTreeMap<NodeId, (NodeId, Instant)>,
     /// How often the link to each has failed.
     flaps: BTreeMap<NodeId, Flaps>,
     /// When they are next renewed.
     next: Instant,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Way {
-    via: NodeId,
-    until: Instant,
-    /// When it was last seen to work.
-    proved: Instant,
 }
 
 impl Content {
@@ -53,7 +46,7 @@ impl Content {
 impl Node {
     /// Through whom a peer is reached, if not directly.
     pub(crate) fn via(&self, node: NodeId) -> Option<NodeId> {
-        self.detours.ways.get(&node).map(|way| way.via)
+        self.detours.ways.get(&node).map(|(via, _)| *via)
     }
 
     /// To whom a packet for `to` is given; wrapped, if that is another.
@@ -110,36 +103,33 @@ impl Node {
         }
         let held = self.detours.ways.keys().filter(|peer| self.holds_down(now, **peer));
         for peer in held.chain(unheard.keys()).copied().collect::<BTreeSet<NodeId>>() {
-            let way = self.detours.ways.get_mut(&peer).expect("just seen, or taken");
-            way.until = now.mono + self.config.heartbeat * KEPT;
             // Early: it promises nothing.
             out.send_early(peer, self.packet(Content::Unheard));
         }
         let stays = self.config.planted.is(Mutant::KeepDetour);
-        for (peer, _) in self.detours.ways.extract_if(.., |_, way| way.until <= now.mono && !stays)
-        {
+        let is_over = |_: &NodeId, (_, until): &mut (NodeId, Instant)| *until <= now.mono && !stays;
+        for (peer, _) in self.detours.ways.extract_if(.., is_over) {
             Node::event(out, Event::Detour { peer, via: None });
         }
         self.detours.flaps.retain(|peer, _| self.cluster.nodes.get(*peer).is_some());
     }
 
-    /// Whether the way to a peer is kept although its link may work: that flaps, and the way is known to be good.
+    /// Whether the peer is to keep its way although the link may work: that flaps. This node's way is renewed by the
+    /// peer's word alone, so none outlives the node in between.
     fn holds_down(&self, now: Now, peer: NodeId) -> bool {
-        let Detours { ways, flaps, .. } = &self.detours;
-        let is_good = |way: &Way| now.mono.since(way.proved) < self.config.heartbeat * DEAF;
-        flaps.get(&peer).is_some_and(|it| it.is_held_down(now, &self.config))
-            && ways.get(&peer).is_some_and(is_good)
+        let flaps = self.detours.flaps.get(&peer).filter(|_| self.via(peer).is_some());
+        flaps.is_some_and(|it| it.is_held_down(now, &self.config))
     }
 
     fn take_detour(&mut self, now: Now, (peer, via): (NodeId, NodeId), out: &mut Effects<Node>) {
-        let way = Way { via, until: now.mono + self.config.heartbeat * KEPT, proved: now.mono };
-        let before = self.detours.ways.insert(peer, way);
+        let until = now.mono + self.config.heartbeat * KEPT;
+        let before = self.detours.ways.insert(peer, (via, until));
         if out.link(peer).is_some_and(|link| link.carried < link.queued) {
             self.detours.flaps.remove(&peer); // It may only be full, and what fills it is not for others' links.
         } else if before.is_none() {
             self.detours.flaps.entry(peer).or_default().add(now, &self.config);
         }
-        if before.is_none_or(|it| it.via != via) {
+        if before.is_none_or(|(before, _)| before != via) {
             Node::event(out, Event::Detour { peer, via: Some(via) });
         }
     }

@@ -3,7 +3,8 @@
 //! their decaying figure of merit. One failure costs nothing: it may be an upgrade.
 
 use crate::api::Config;
-use stdx::{Duration, Instant, Mutant, Now};
+use alloc::collections::BTreeMap;
+use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// After its second failure it is held down for so many heartbeats, and twice as long after each further one.
 const FIRST: u32 = 100;
@@ -31,7 +32,7 @@ impl Flaps {
     }
 
     /// For how long it has not failed.
-    pub(crate) fn since(&self, now: Now) -> Duration {
+    fn since(&self, now: Now) -> Duration {
         now.mono.since(self.last)
     }
 
@@ -40,5 +41,62 @@ impl Flaps {
         let hold = |doublings: u32| config.heartbeat * (FIRST << doublings.min(DOUBLINGS));
         self.count.checked_sub(2).is_some_and(|it| self.since(now) < hold(it))
             && !config.planted.is(Mutant::TrustFlapping)
+    }
+}
+
+/// How often each peer has been away. Not while this node heard nobody: then it was away itself, most likely.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Absences {
+    pub(crate) peers: BTreeMap<NodeId, Flaps>,
+    /// When anybody was last heard.
+    heard: Instant,
+    /// When the last silence of all ended, and how long it was.
+    solitude: (Instant, Duration),
+}
+
+impl Absences {
+    /// A packet has come.
+    #[inline]
+    pub(crate) fn hear(&mut self, now: Now, config: &Config) {
+        let silence = now.mono.since(core::mem::replace(&mut self.heard, now.mono));
+        if silence >= config.election.0 {
+            self.solitude = (now.mono, silence);
+        }
+    }
+
+    /// Whether this node has heard nobody for most of a `silence` that ends now.
+    fn was_alone(&self, now: Now, silence: Duration) -> bool {
+        let (ended, lasted) = self.solitude;
+        now.mono.since(ended) < silence && lasted * 2 >= silence
+    }
+
+    /// A peer is heard after a `silence`, or else in a new life.
+    pub(crate) fn returned(
+        &mut self,
+        now: Now,
+        (node, silence): (NodeId, Option<Duration>),
+        config: &Config,
+    ) {
+        if !silence.is_some_and(|it| self.was_alone(now, it)) {
+            self.peers.entry(node).or_default().add(now, config);
+        }
+    }
+
+    /// A peer is heard though nobody gets its answer. It speaks once within `lately` at least.
+    pub(crate) fn seems_deaf(
+        &mut self,
+        now: Now,
+        (node, lately): (NodeId, Duration),
+        config: &Config,
+    ) {
+        match self.peers.get_mut(&node).filter(|it| it.since(now) < lately) {
+            Some(flaps) => flaps.go_on(now),
+            None => self.returned(now, (node, Some(lately)), config),
+        }
+    }
+
+    /// Whether a peer had better lead nothing yet.
+    pub(crate) fn is_unsteady(&self, now: Now, node: NodeId, config: &Config) -> bool {
+        self.peers.get(&node).is_some_and(|it| it.is_held_down(now, config))
     }
 }

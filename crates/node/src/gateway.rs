@@ -359,6 +359,8 @@ pub(crate) struct Op {
     pub(crate) rebuffs: u8,
     /// When it is sent again before that.
     pub(crate) again: Option<Instant>,
+    /// How often that was for the sake of an election.
+    pub(crate) hurried: u8,
     /// It waits, and has asked a leader abroad whether it still does.
     pub(crate) is_reminded: bool,
     /// Its group has it among those who wait for an element.

@@ -356,7 +356,6 @@ impl Node {
             self.leaders.resigned
                 || self.leaders.slow
                 || self.leaders.missed.get(node).is_none_or(|(_, until)| *until <= now.mono)
-                    && !self.alive.is_unsteady(now, *node, &self.config)
         };
         others.filter(answering).filter(is_due).filter_map(fares).collect()
     }
@@ -443,17 +442,19 @@ impl Node {
         let fitness = |standing: &Standing| -> Fitness {
             (!standing.slow, zone.is_none_or(|zone| zone == standing.zone))
         };
+        let mine = &all[&me];
+        let is_unsteady = |node| self.liveness.absences.is_unsteady(now, node, &self.config);
         let able = group.info.keyspace.members.iter().filter_map(|(replica, node)| {
             let standing = all.get(node).filter(|_| *node != me)?;
-            let listens = !self.alive.is_on_probation(now, *node);
-            (listens && group.raft.could_lead(now.mono, *replica)).then_some((*node, standing))
+            let will_do =
+                !self.alive.is_on_probation(now, *node) && (mine.slow || !is_unsteady(*node));
+            (will_do && group.raft.could_lead(now.mono, *replica)).then_some((*node, standing))
         });
-        let mine = &all[&me];
         // Who has to go cannot wait for one that has missed. Of equals the first.
         let (to, best) = able.min_by_key(|(node, standing)| {
             let is_urgent = mine.slow && !planted.is(Mutant::HeirInQuarantine);
             let misses = if is_urgent { self.misses_of(now, *node) } else { 0 };
-            let misses = (misses, self.alive.is_unsteady(now, *node, &self.config));
+            let misses = (misses, is_unsteady(*node));
             (standing.slow, misses, core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         if self.leaders.resigned {

@@ -14,6 +14,7 @@
 
 use crate::api::{Config, Detector};
 use crate::catalog::{CATALOG_GROUP, Registered, Standing as Belongs};
+use crate::flaps::Absences;
 use crate::group::Scratch;
 use crate::message::Content;
 use crate::peers::ALIVE;
@@ -34,6 +35,7 @@ pub(crate) struct Liveness {
     /// None before the first feature level.
     pub(crate) core: Option<Box<Gossip>>,
     effects: Scratch<Gossip>,
+    pub(crate) absences: Absences,
     /// Who is doubted or given up, and since when: later by as long as this node has slept meanwhile.
     doubted: BTreeMap<NodeId, Instant>,
     /// Who was heard though given up, and when it was told so last.
@@ -58,6 +60,7 @@ impl Node {
         let nodes: NodeSet = nodes.chain([self.identity.node]).collect();
         self.liveness.doubted.retain(|node, _| nodes.contains(*node));
         self.liveness.reminded.retain(|node, _| nodes.contains(*node));
+        self.liveness.absences.peers.retain(|node, _| nodes.contains(*node));
         let Liveness { core, effects, .. } = &mut self.liveness;
         let core = core.get_or_insert_with(|| {
             let identity = self.identity;
@@ -135,13 +138,8 @@ impl Node {
     pub(crate) fn hear_of_life(&mut self, now: Now, node: NodeId, out: &mut Effects<Node>) {
         if !self.liveness.doubted.is_empty() && self.is_dead(node) {
             self.remind(now, node, out);
-            // To be deaf is to be away.
             let lately = self.lately();
-            match self.alive.flaps(node) {
-                Some(flaps) if flaps.since(now) < lately => flaps.go_on(now),
-                Some(flaps) => flaps.add(now, &self.config),
-                None => {}
-            }
+            self.liveness.absences.seems_deaf(now, (node, lately), &self.config);
         }
     }
 

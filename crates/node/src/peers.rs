@@ -25,7 +25,6 @@
 //! Whether a node answers anybody at all is for `liveness` to say.
 
 use crate::api::{Config, Detector, PeerStatus};
-use crate::flaps::Flaps;
 use crate::message::{Content, GroupId};
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
@@ -58,7 +57,6 @@ struct Peer {
     silent: bool,
     /// A request has waited for it in vain, and nothing has come since.
     has_failed: bool,
-    flaps: Flaps,
     /// When anything last came over its own link (`detour`).
     came: Instant,
     /// When anything last left for it, and when [`ALIVE`] did.
@@ -87,7 +85,6 @@ impl Peer {
             ear,
             silent: false,
             has_failed: false,
-            flaps: Flaps::default(),
             came: never,
             told: never,
             said: None,
@@ -168,16 +165,6 @@ impl Peers {
         self.0.get(&node).is_none_or(|peer| peer.silent || peer.has_failed)
     }
 
-    /// How often it has been away of late.
-    pub(crate) fn flaps(&mut self, node: NodeId) -> Option<&mut Flaps> {
-        self.0.get_mut(&node).map(|peer| &mut peer.flaps)
-    }
-
-    /// Whether it has been away so often that it had better lead nothing yet.
-    pub(crate) fn is_unsteady(&self, now: Now, node: NodeId, config: &Config) -> bool {
-        self.0.get(&node).is_some_and(|peer| peer.flaps.is_held_down(now, config))
-    }
-
     /// Whether anything was heard of a peer within so long.
     pub(crate) fn is_heard(&self, now: Now, node: NodeId, within: Duration) -> bool {
         self.0.get(&node).is_some_and(|peer| now.mono.since(peer.ear.heard()) < within)
@@ -232,10 +219,13 @@ impl Node {
         let (reborn, back) = (before != Some(life), self.alive.is_silent(from));
         let peer = self.alive.0.entry(from).or_insert_with(|| Peer::new(now, &self.config));
         let leads = || self.census.led_by(from).next().is_some();
-        peer.hear(now.mono, self.config.heartbeat, leads);
+        let absences = &mut self.liveness.absences;
+        absences.hear(now, &self.config);
         if (reborn || back) && peer.came > Instant(0) {
-            peer.flaps.add(now, &self.config);
+            let silence = (!reborn).then(|| now.mono.since(peer.ear.heard()));
+            absences.returned(now, (from, silence), &self.config);
         }
+        peer.hear(now.mono, self.config.heartbeat, leads);
         if by == from {
             peer.came = now.mono;
         }

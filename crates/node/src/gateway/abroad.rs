@@ -11,6 +11,10 @@ use stdx::{Duration, Instant, NodeId, Now};
 /// heartbeat; and after so often it waits for its retry.
 const AT_ONCE: u8 = 3;
 const REBUFFS: u8 = 6;
+/// Where a leader is named that is missed here, an election is near, and nobody will say how it has ended. A request of
+/// up to so many bytes asks again soon, and so often in all: the leader may only have too much to do.
+const SHORT: usize = 16 << 10;
+const HURRIES: u8 = 6;
 
 /// Keeps those that are better, if any is.
 fn prefer(nodes: &mut Vec<NodeId>, is_better: impl Fn(NodeId) -> bool) {
@@ -88,8 +92,9 @@ impl Node {
         if leader == asked {
             return; // The answer to an earlier try.
         }
-        if let Some(node) = leader.filter(|_| is_missed) {
-            // An election is near, and nobody will say how it has ended.
+        let may_hurry = is_missed && op.hurried < HURRIES && op.operation.bytes() <= SHORT;
+        if let Some(node) = leader.filter(|_| may_hurry) {
+            op.hurried += 1;
             self.ask_again(now, number, self.config.heartbeat);
             return self.send_to(now, number, node, out);
         }

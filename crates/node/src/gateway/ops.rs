@@ -84,6 +84,7 @@ impl Node {
             asked,
             waits,
             rebuffs: 0,
+            hurried: 0,
             again: None,
             is_reminded: false,
             forgotten: None,

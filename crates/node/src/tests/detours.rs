@@ -331,7 +331,7 @@ fn a_way_that_is_only_held_is_left_when_it_fails() {
     let (mut cluster, _, via) = flapping(3, true, Planted::NONE);
     assert_eq!(via, 2);
     cluster.crash(via);
-    cluster.pass(800);
+    cluster.pass(280);
     assert_eq!(cluster.detours(), []);
     assert!(cluster.serves_all());
 }

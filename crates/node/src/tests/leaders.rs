@@ -352,6 +352,27 @@ fn a_node_that_comes_and_goes_leads_nothing_until_it_stays() {
 }
 
 #[test]
+fn a_node_that_was_cut_off_does_not_blame_the_others() {
+    let mut cluster = Cluster::new(3, planted(Planted::NONE));
+    (0..11).for_each(|i| cluster.run(0, &format!("KEYSPACE CREATE k{i}")));
+    cluster.pass(20 * SECOND);
+    for millis in [SECOND, 4 * SECOND, 700, 8 * SECOND] {
+        cluster.sides = vec![[NodeId(1), NodeId(2)].into(), [NodeId(3)].into()];
+        cluster.pass(millis);
+        cluster.sides.clear();
+        cluster.pass(2 * SECOND);
+    }
+    let blames = |n, node| {
+        let core = cluster.core(n);
+        core.liveness.absences.is_unsteady(cluster.time(), NodeId(node), &core.config)
+    };
+    assert_eq!(
+        [blames(0, 3), blames(1, 3), blames(2, 1), blames(2, 2)],
+        [true, true, false, false]
+    );
+}
+
+#[test]
 fn the_leader_of_an_only_keyspace_stays_where_it_is() {
     let mut cluster = Cluster::new(3, planted(Planted::NONE));
     cluster.run(0, "SET a 1");
