@@ -128,7 +128,7 @@ impl Db {
 
 /// How many due keys a command passes on disk, at most.
 fn most_due(edition: Edition) -> usize {
-    if edition < Edition::Thirteenth { usize::MAX } else { SCAN_LIMIT }
+    if edition < Edition::Fourteenth { usize::MAX } else { SCAN_LIMIT }
 }
 
 /// Tells from which hashes on a command looks at how many keys.

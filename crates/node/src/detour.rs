@@ -127,7 +127,11 @@ impl Node {
         if out.link(peer).is_some_and(|link| link.carried < link.queued) {
             self.detours.flaps.remove(&peer); // It may only be full, and what fills it is not for others' links.
         } else if before.is_none() {
-            self.detours.flaps.entry(peer).or_default().add(now, &self.config);
+            let flaps = self.detours.flaps.entry(peer).or_default();
+            // Else it may be the way that has failed: the peer's word comes late if the node in between has paused.
+            if !flaps.is_held_down(now, &self.config) {
+                flaps.add(now, &self.config);
+            }
         }
         if before.is_none_or(|(before, _)| before != via) {
             Node::event(out, Event::Detour { peer, via: Some(via) });

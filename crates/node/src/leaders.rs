@@ -11,8 +11,8 @@
 //! that has caught up and is not in quarantine (`unfit`), never while members change; [`MOST`] groups at most in an
 //! interval. One that would not go is left alone for a while, since a group takes no writes while it is handed over;
 //! and a node that won nothing of what it was given is passed over, twice as long each time: it may reach nobody but
-//! this one. So is one that comes and goes (`flaps`). An operator's word (`chosen`) goes before zone and evenness, and so does
-//! a copy that is made of its keys (`reshard`), for a follower or for a backup.
+//! this one. So is one that comes and goes (`flaps`). An operator's word (`chosen`) goes before zone and evenness, and
+//! so does a copy that is made of its keys (`reshard`), for a follower or for a backup.
 //!
 //! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
 //! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer

@@ -51,6 +51,7 @@
 //! | 30 | entries of the eleventh edition |
 //! | 31 | entries of the twelfth; a replica says that it is in quarantine |
 //! | 32 | entries of the thirteenth |
+//! | 33 | entries of the fourteenth |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -65,7 +66,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 32;
+pub const LEVEL: u16 = 33;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -82,7 +83,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         29 => Edition::Tenth,
         30 => Edition::Eleventh,
         31 => Edition::Twelfth,
-        _ => Edition::Thirteenth,
+        32 => Edition::Thirteenth,
+        _ => Edition::Fourteenth,
     }
 }
 

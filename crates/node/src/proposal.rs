@@ -44,6 +44,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Eleventh => 0x49,
         Edition::Twelfth => 0x4a,
         Edition::Thirteenth => 0x4b,
+        Edition::Fourteenth => 0x4c,
     }
 }
 

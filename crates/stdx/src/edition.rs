@@ -41,13 +41,15 @@ pub enum Edition {
     /// sort turns a list around for DESC; ZRANGE refuses options that are repeated.
     Twelfth,
     /// Level 32: XREADGROUP hands out a bounded number of entries, and pays for them; at the ceiling of memory XGROUP
-    /// still removes; RANDOMKEY passes a bounded number of due keys, and no more are loaded for it or for SCAN.
+    /// still removes.
     Thirteenth,
+    /// Level 33: RANDOMKEY passes a bounded number of due keys, and no more are loaded for it or for SCAN.
+    Fourteenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 13] = [
+    pub const ALL: [Edition; 14] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -61,9 +63,10 @@ impl Edition {
         Edition::Eleventh,
         Edition::Twelfth,
         Edition::Thirteenth,
+        Edition::Fourteenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Thirteenth;
+    pub const NEWEST: Edition = Edition::Fourteenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

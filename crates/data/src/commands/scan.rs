@@ -134,7 +134,7 @@ fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
             }
         });
         empty += usize::from(seen == before);
-        let passed = if db.edition() < Edition::Thirteenth { empty } else { due };
+        let passed = if db.edition() < Edition::Fourteenth { empty } else { due };
         if cursor == 0 || seen >= count || passed >= most_due {
             return db.work().check().map(|()| answer(cursor, found));
         }
@@ -144,7 +144,7 @@ fn scan(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
 /// The first living key from a position that the seed names. Not quite uniform: a key is the likelier the
 /// larger the gap before its hash, as in Redis one is in a shorter chain. Amid too many that are due, any will do.
 fn randomkey(db: &View<'_>, _: &Args) -> Result<Reply, Reply> {
-    let most_due = if db.edition() < Edition::Thirteenth { usize::MAX } else { SCAN_LIMIT };
+    let most_due = if db.edition() < Edition::Fourteenth { usize::MAX } else { SCAN_LIMIT };
     let (mut found, mut due) = (None, 0);
     for mut cursor in [db.cx().seed, 0] {
         while found.is_none() && due < most_due {

@@ -303,7 +303,9 @@ fn a_write_that_goes_through_keys_loads_few_of_many_that_are_due() {
             let (cx, command) = (Context { committed_ms: 100, ..at(100, 30_000) }, args(line));
             let needs = far.needs(cx, &command);
             [&mut far.db, &mut near].into_iter().for_each(|db| db.begin(Edition::NEWEST));
-            assert!(far.db.burden(needs.clone(), 100, Edition::NEWEST).bytes < 300_000);
+            let burden = |edition| far.db.burden(needs.clone(), 100, edition).bytes;
+            assert!(burden(Edition::NEWEST) < 300_000);
+            assert!(burden(Edition::Thirteenth) > 2_000_000, "old entries are cut as they were");
             far.prepare(&needs, 100);
             let reply = execute(&mut far.db, cx, &command);
             assert_eq!(reply, execute(&mut near, cx, &command));

@@ -335,3 +335,15 @@ fn a_way_that_is_only_held_is_left_when_it_fails() {
     assert_eq!(cluster.detours(), []);
     assert!(cluster.serves_all());
 }
+
+#[test]
+fn a_node_in_between_that_pauses_now_and_then_does_not_prolong_a_hold() {
+    let (mut cluster, _, via) = flapping(3, true, Planted::NONE);
+    for _ in 0..8 {
+        cluster.stands = Some(via);
+        cluster.pass(400);
+        cluster.stands = None;
+        cluster.pass(9_000);
+    }
+    assert_eq!(cluster.detours(), []);
+}
