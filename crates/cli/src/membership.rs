@@ -13,7 +13,9 @@ pub(crate) fn run(args: &Nodes) -> Result<(), Failure> {
             serve::run(serve, Begin::Join(seed), Some(&args.login))
         }
         NodeVerb::Bootstrap { .. } | NodeVerb::Join { .. } if args.login.is_given() => {
-            Err("a node has the password of `default` in its configuration (`requirepass`); one that joins may name another with --user".into())
+            Err("a node has the password of `default` in its configuration (`requirepass`); \
+                 one that joins may name another with --user"
+                .into())
         }
         NodeVerb::Join { seed, serve } => serve::run(serve, Begin::Join(seed), None),
         NodeVerb::Bootstrap { serve } => serve::run(serve, Begin::Bootstrap, None),

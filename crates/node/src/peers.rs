@@ -153,7 +153,7 @@ impl Peers {
         self.0.get(&node).is_none_or(|peer| peer.silent)
     }
 
-    /// A request has waited for the peer for so long. If it has said nothing else either, others need not find that out.
+    /// A request has waited for the peer for so long. If it has said nothing else, others need not find that out.
     pub(crate) fn waited_for(&mut self, now: Now, node: NodeId, waited: Duration) {
         if let Some(peer) = self.0.get_mut(&node) {
             peer.has_failed |= now.mono.since(peer.ear.heard()) >= waited;
