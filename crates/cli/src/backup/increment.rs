@@ -16,8 +16,8 @@ pub(super) fn add(
 ) -> Result<(), Failure> {
     let (client, mut manifest) = (&mut *source.client, Manifest::read(dir)?);
     if manifest.keyspace != keyspace {
-        let held = &manifest.keyspace;
-        return Err(format!("{}: holds keyspace {held}, not {keyspace}", dir.display()));
+        let (dir, held) = (dir.display(), &manifest.keyspace);
+        return Err(format!("{dir}: holds keyspace {held}, not {keyspace}: take another folder"));
     }
     let last = manifest.last().clone();
     match entries(client, (keyspace, dir), &last, upto) {

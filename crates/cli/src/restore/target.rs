@@ -80,14 +80,13 @@ impl<'a> Target<'a> {
         }
         if !self.is_closed()? {
             // One over quorums does not know the question.
-            let was_restored = self.statuses().is_ok_and(|all| is_of(&all, wanted));
-            return if was_restored {
-                Ok(false)
-            } else {
-                Err(format!(
+            let Some(all) = self.statuses().ok().filter(|all| is_of(all, wanted)) else {
+                return Err(format!(
                     "keyspace {name} exists already; to restore only another, name its folder"
-                ))
+                ));
             };
+            self.tell_counts(&all, wanted);
+            return Ok(false);
         }
         let own = contract_of(&mut self.client, name)?;
         if !super::means(contract, &own) {
@@ -99,13 +98,18 @@ impl<'a> Target<'a> {
         Ok(true)
     }
 
+    /// One that is left as it is may have been emptied since, and be the very reason for this restore.
+    fn tell_counts(&self, all: &[Status], wanted: &[Wanted]) {
+        let (now, then) = (taken(all), wanted.iter().map(|it| it.keys).sum::<u64>());
+        out::line(format_args!("keyspace {} holds {now} keys, the backup {then}", self.name));
+    }
+
     /// Every cluster has it: it is filled if all of it is empty.
     fn close_default(&mut self, contract: &str, wanted: &[Wanted]) -> Result<bool, Failure> {
         let (is_closed, all) = (self.is_closed()?, self.statuses()?);
         let has_lost_all = !all.iter().any(Status::is_taken) && wanted.iter().any(|it| it.keys > 0);
         if !is_closed && is_of(&all, wanted) && !has_lost_all {
-            let (now, then) = (taken(&all), wanted.iter().map(|it| it.keys).sum::<u64>());
-            out::line(format_args!("keyspace default holds {now} keys, the backup {then}"));
+            self.tell_counts(&all, wanted);
             return Ok(false);
         }
         let own = contract_of(&mut self.client, self.name)?;

@@ -73,19 +73,20 @@ fn a_dead_leader_of_many_partitions_is_waited_for_once() {
 
 #[test]
 fn a_request_that_waits_for_a_dead_leader_finds_the_next_soon() {
-    for moment in 0..12 {
+    for sync in [56, 64, 72, 80, 88] {
         let (mut cluster, group) = slowly_copied(Planted::NONE, crate::LEVEL);
-        cluster.pass(moment * 37);
         cluster.run(3, "SET k0:a 1");
         cluster.crash(0);
+        cluster.delays.fill(sync);
         cluster.heard[3].clear();
         cluster.ask(3, "SET k0:a 2");
-        cluster.pass(450); // It is missed at the first retry.
+        cluster.pass(500);
+        assert!(!cluster.leaders().contains_key(&group), "elected before the first retry");
         while !cluster.leaders().contains_key(&group) {
             cluster.pass(1);
         }
-        cluster.pass(120);
-        assert_eq!(cluster.heard[3], "+OK\r\n", "at moment {moment}");
+        cluster.pass(200);
+        assert_eq!(cluster.heard[3], "+OK\r\n", "a sync takes {sync} ms");
     }
 }
 

@@ -509,6 +509,18 @@ fn default_is_filled_as_a_whole_or_not_at_all() {
 }
 
 #[test]
+fn a_keyspace_that_was_restored_and_emptied_is_said_to_be_empty() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    does(&cluster, &["KEYSPACE CREATE c", "SET c:a 1"]);
+    backup_all(&cluster, &dir);
+    let fresh = Cluster::start("");
+    assert!(restore(&fresh, 1, &dir, &[]).0);
+    does(&fresh, &["FLUSHALL"]);
+    let (done, said) = restore(&fresh, 1, &dir, &[]);
+    assert!(done && said.contains("keyspace c holds 0 keys, the backup 1"), "{said}");
+}
+
+#[test]
 fn a_restore_does_not_pass_over_what_differs_or_is_missing() {
     let ((_guard, dir), old, new) = (folder(), Cluster::start(""), Cluster::start(""));
     let cut = "PARTITIONS 2 PARTITION BY range AT m";
