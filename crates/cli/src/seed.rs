@@ -85,6 +85,9 @@ impl Seed {
                     ));
                 }
                 Ok(Reply::Error(text)) if text.starts_with("ERR ") => return Err(text),
+                Ok(Reply::Error(text)) if text.starts_with("NOPERM") => {
+                    format!("{text}: name with --user one that has `+node +config|get`")
+                }
                 Ok(Reply::Error(text)) => text,
                 Ok(other) => format!("{address} answers {other:?}"),
                 Err(reason) => reason,

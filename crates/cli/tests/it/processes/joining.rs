@@ -57,14 +57,20 @@ fn a_node_joins_by_the_address_of_another() {
     cluster.terminate();
 }
 
-#[test]
-fn one_line_lets_a_node_join_and_starts_it_again() {
-    let cluster = Cluster::start("");
+/// The folder and addresses of a fourth node, as lines of its configuration; where it serves clients, and HTTP.
+fn fourth(cluster: &Cluster) -> (String, std::net::SocketAddr, std::net::SocketAddr) {
     let [client, peer, http] = [free_port(), free_port(), free_port()].map(local);
     let text = format!(
         "dir = {:?}\nclient = \"{client}\"\npeer = \"{peer}\"\nhttp = \"{http}\"\n",
         cluster.folder(4)
     );
+    (text, client, http)
+}
+
+#[test]
+fn one_line_lets_a_node_join_and_starts_it_again() {
+    let cluster = Cluster::start("");
+    let (text, client, http) = fourth(&cluster);
     let join = |name: &str| {
         let path = cluster.write_config("new.toml", &format!("cluster = \"{name}\"\n{text}"));
         let seed = cluster.client_address(2).to_string();
@@ -102,13 +108,9 @@ fn a_node_joins_as_a_user_but_not_without_the_password_that_others_have() {
     assert_eq!(client.text("AUTH secret"), "OK");
     assert_eq!(client.text("ACL SETUSER usher on >pw +node +config|get"), "OK");
     assert_eq!(client.text("ACL SETUSER default -@admin"), "OK");
-    let [client, peer, http] = [free_port(), free_port(), free_port()].map(local);
-    let text = format!(
-        "cluster = \"test\"\ndir = {:?}\nclient = \"{client}\"\npeer = \"{peer}\"\nhttp = \"{http}\"\n",
-        cluster.folder(4)
-    );
+    let (text, _, http) = fourth(&cluster);
     let join = |more: &str| {
-        let path = cluster.write_config("new.toml", &format!("{text}{more}"));
+        let path = cluster.write_config("new.toml", &format!("cluster = \"test\"\n{text}{more}"));
         let (seed, path) = (cluster.client_address(1).to_string(), path.display().to_string());
         Process::start(&["node", "join", &seed, "--config", &path, "--user=usher", "--password=pw"])
     };
