@@ -3,6 +3,7 @@
 pub(crate) mod chunks;
 pub(crate) mod common;
 mod increment;
+mod listing;
 pub(crate) mod manifest;
 pub(crate) mod moment;
 mod origin;
@@ -11,6 +12,8 @@ mod progress;
 pub(crate) mod read;
 #[cfg(test)]
 mod tests;
+pub(crate) mod unfinished;
+mod verify;
 
 use crate::client::{Client, Fields};
 use crate::login::Login;
@@ -20,13 +23,12 @@ use chunks::{Kind, Written};
 use common::Common;
 use manifest::{File, Manifest};
 use origin::Origin;
-use parts::{Partitions, complete, contract_of, cut_of, keyspaces, partitions, parts, table_of};
+use parts::{Partitions, contract_of, cut_of, keyspaces, partitions, parts, table_of};
 pub(crate) use progress::Progress;
 use std::fs::TryLockError;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use stdx::Planted;
 
 /// So long it waits for a keyspace without a word.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -69,13 +71,24 @@ enum Verb {
         /// The folder
         dir: PathBuf,
     },
+    /// List the commands that a backup holds, with their positions: `restore --at` takes the one before a mistake
+    Log {
+        /// The folder
+        dir: PathBuf,
+    },
 }
 
 pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
-    if let Some(Verb::Verify { dir }) = &args.verb {
-        return verify(dir);
+    match &args.verb {
+        Some(Verb::Verify { dir }) => return verify::run(dir),
+        Some(Verb::Log { dir }) => return listing::print(dir),
+        None => {}
     }
     let dir = args.dir.as_deref().ok_or("a folder is missing")?;
+    unfinished::during(dir, || back_up(args, dir))
+}
+
+fn back_up(args: &Backup, dir: &Path) -> Result<(), Failure> {
     let mut client = Client::connect(&args.addr, &args.login)?;
     if !args.all {
         return whole(&mut client, args.keyspace.as_deref().unwrap_or("default"), dir, args.apart);
@@ -86,27 +99,6 @@ pub(crate) fn run(args: &Backup) -> Result<(), Failure> {
         names.push("default".into()); // It is being renewed, and must not pass for dropped.
     }
     all(args, (&names, doubt), &Origin::of(&mut client)?, dir)
-}
-
-fn verify(dir: &Path) -> Result<(), Failure> {
-    let all = if dir.join(manifest::NAME).is_file() { Vec::new() } else { complete(dir)? };
-    for dir in parts(dir)? {
-        read::verify(&dir, Planted::NONE)?
-            .iter()
-            .for_each(|line| out::line(format_args!("{line}")));
-    }
-    let Some(common) = Common::read(dir)? else {
-        if all.iter().any(|parts| parts[0].0.starts_with(dir.join(parts[0].1.whose()))) {
-            out::line(format_args!(
-                "NO {}: keys only, or the run did not end and keyspaces are missing",
-                common::NAME
-            ));
-        }
-        return Ok(());
-    };
-    common.describe(dir);
-    common.tell_failed();
-    common.misses_none(&all)
 }
 
 /// One that fails does not keep the others from their backups; nor does a `doubt` that these are all.
@@ -132,8 +124,8 @@ fn all(
     }
     for name in names {
         // A connection of its own frees what a failure has left frozen.
-        let client = Client::connect(&args.addr, &args.login);
-        match client.and_then(|mut it| whole(&mut it, name, &dir.join(name), args.apart)) {
+        let (client, dir) = (Client::connect(&args.addr, &args.login), dir.join(name));
+        match unfinished::during(&dir, || whole(&mut client?, name, &dir, args.apart)) {
             Ok(()) => taken.push(name.clone()),
             Err(why) => missing.push(format!("keyspace {name} is not backed up: {why}")),
         }
@@ -405,7 +397,13 @@ fn full(client: &mut Client, said: &Fields, dir: &Path) -> Result<File, Failure>
         }
         client.ask(&["ATOLL", "BACKUP", "END"]).map(|_| ())
     })?;
-    Ok(Place { after: 0, keys, ..Place::of(said)? }.file(name, Kind::Full, written))
+    let file = Place { after: 0, keys, ..Place::of(said)? }.file(name, Kind::Full, written);
+    Ok(File { state: sum_of(said), ..file })
+}
+
+/// What the keyspace sums up to, if the node says it.
+fn sum_of(said: &Fields) -> Option<String> {
+    said.number("sum").ok().map(|sum| format!("{sum:016x}"))
 }
 
 /// A position, as a node says it.

@@ -9,13 +9,14 @@ mod target;
 use crate::backup::common::Common;
 use crate::backup::manifest::{File, Manifest};
 use crate::backup::parts::{Part, are_alike, complete, cut_of, table_of};
-use crate::backup::{moment, read};
+use crate::backup::{moment, read, unfinished};
 use crate::client::Client;
 use crate::login::Login;
 use crate::{Failure, out};
-use node::Replay;
 use node::contract::{Contract, keyspace_of};
+use node::{LEAP, Replay};
 use std::path::PathBuf;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use stdx::Planted;
 use target::{Target, Wanted};
 
@@ -72,6 +73,7 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     // One that was dropped comes last: keys with its prefix may have been written since, and are in `default`.
     let last_run = Common::read(&args.dir).ok().flatten();
     last_run.iter().for_each(Common::tell_failed);
+    unfinished::tell(&args.dir);
     let is_old = |parts: &&Vec<Part>| {
         last_run.as_ref().is_some_and(|it| it.has_left_out(parts[0].1.whose()))
     };
@@ -109,6 +111,7 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
         }
         let (dir, name, keys) = (dir.display(), &manifest.keyspace, state.keys());
         out::line(format_args!("{dir}: whole; {keys} keys of keyspace {name} at position {at}"));
+        tell_of_time(&state, keyspace);
         reachable(&state, keyspace, &names)?;
         wanted.push(Wanted { id, at, keys });
         // Several are made twice, since only one is to be in memory.
@@ -141,6 +144,24 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     };
     out::line(format_args!("keyspace {keyspace} is restored {place}: {all} keys"));
     Ok(())
+}
+
+/// A state keeps its time, and each key its expiry.
+fn tell_of_time(state: &Replay, keyspace: &str) {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let ahead = Duration::from_micros(state.time().0).saturating_sub(now);
+    if ahead > LEAP {
+        out::line(format_args!(
+            "WARNING: its time is {} s ahead: nothing expires until KEYSPACE REWIND {keyspace}",
+            ahead.as_secs()
+        ));
+    }
+    let mut due = 0;
+    let is_due = |at: u64| u128::from(at) <= now.as_millis();
+    state.each(|_, entry| due += u64::from(entry.expiry.is_some_and(is_due)));
+    if due > 0 {
+        out::line(format_args!("{due} of them have expired by now, and will be gone at once"));
+    }
 }
 
 /// The clauses by which it is declared. It stays cut as it was, since each partition is filled by itself.

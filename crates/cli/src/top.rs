@@ -4,6 +4,7 @@ use crate::client::{Client, Fields, text};
 use crate::login::Login;
 use crate::membership::table;
 use crate::{Failure, out};
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::Duration;
 use wire::resp::Reply;
@@ -56,11 +57,16 @@ fn look(args: &Top) -> Result<Vec<String>, Failure> {
     let Reply::Array(nodes) = Client::connect(&args.addr, login)?.ask(&["NODE", "LIST"])? else {
         return Err("the node answered NODE LIST with something else than a list".into());
     };
-    let (mut rows, mut silent) = (Vec::new(), Vec::new());
+    let (mut rows, mut silent, mut unled) = (Vec::new(), Vec::new(), BTreeSet::new());
     for node in nodes {
         let node = Fields::of(node);
         let (name, address) = (node.text("node")?, node.text("client")?);
-        let ask = || Client::within(&address, login, PATIENCE)?.ask(&["KEYSPACE", "TOP"]);
+        let ask = || {
+            let mut client = Client::within(&address, login, PATIENCE)?;
+            let top = client.ask(&["KEYSPACE", "TOP"])?;
+            client.ask(&["INFO", "atoll"]).iter().for_each(|it| unled.extend(held(&text(it))));
+            Ok::<_, Failure>(top)
+        };
         let asked = (!matches!(&*node.text("state")?, "silent" | "lost")).then(ask);
         match asked {
             Some(Ok(Reply::Array(partitions))) => {
@@ -71,7 +77,15 @@ fn look(args: &Top) -> Result<Vec<String>, Failure> {
             _ => silent.push(format!("node {name} does not answer at {address}")),
         }
     }
-    Ok(lines(rows).into_iter().chain(silent).collect())
+    rows.iter().for_each(|row| _ = unled.remove(&row.cells[0]));
+    let unled = unled.iter().map(|name| format!("{name}: no leader has answered"));
+    Ok(lines(rows).into_iter().chain(unled).chain(silent).collect())
+}
+
+/// The partitions under Raft of which `INFO atoll` names a replica.
+fn held(info: &str) -> Vec<String> {
+    let names = info.lines().filter_map(|line| line.strip_prefix("keyspace_")?.split_once(':'));
+    names.filter(|(name, _)| *name != "catalog").map(|(name, _)| name.to_owned()).collect()
 }
 
 impl Row {

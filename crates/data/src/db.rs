@@ -460,7 +460,10 @@ impl Db {
 
     /// Flips a bit of an entry in memory without the sum's knowing, for tests.
     pub fn spoil(&mut self, key: &[u8]) {
-        self.table.change(key, |kept| kept.entry.version ^= 1 << 20);
+        let Some(mut entry) = self.table.peek(key).cloned() else { return };
+        entry.version ^= 1 << 20;
+        let weight = self.table.kept(key).map_or(0, |kept| kept.weight);
+        self.table.insert(key, Kept { entry, weight });
     }
 
     /// The bug that a test plants, if any.

@@ -91,6 +91,11 @@ impl Sum {
         self.add(key, weight.wrapping_sub(before));
     }
 
+    /// The entries were found to weigh so much more; nobody knows which.
+    pub(crate) fn revise(&mut self, by: u64) {
+        self.all = self.all.wrapping_add(by);
+    }
+
     fn note(&mut self, key: &[u8]) {
         if let Some(changes) = &mut self.changes {
             changes.note(key, 0);

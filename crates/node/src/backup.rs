@@ -13,7 +13,8 @@
 //!
 //! Entries are the same wherever they are committed, so adding them to a backup may go on across leaders. That they
 //! continue that very backup, and not the log of another cluster with the same name and numbers, is seen from
-//! the newest command before the position: it carries a random seed, so no two logs have the same.
+//! the newest command before the position: it carries a random seed, so no two logs have the same. Where there
+//! was none, the asker may vouch for the cluster ([`VOUCHED`]), and is told the group.
 
 use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Operation, Outcome};
@@ -31,6 +32,9 @@ pub(crate) const BACKUP_IDLE: Duration = Duration::from_secs(30);
 
 /// Writes wait no longer for a backup that is gone.
 const LONGEST_HOLD: Duration = Duration::from_secs(1);
+
+/// In place of a [`Place::tail`]: the asker knows by other means that this is the cluster of its position.
+pub const VOUCHED: u64 = 1;
 
 /// How far back the newest command before a position is looked for.
 const TAIL: usize = 1024;
@@ -145,6 +149,11 @@ fn rows<const N: usize>(rows: [(&str, Reply); N]) -> Reply {
     Reply::Map(rows.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
 }
 
+/// As text: an integer reply has a sign.
+fn digits(sum: Option<u64>) -> Reply {
+    sum.map_or(Reply::Null, |it| Reply::bulk(it.to_string()))
+}
+
 fn view_row(node: NodeId, view: &View) -> (&'static str, Reply) {
     let Purpose::Backup { since, .. } = view.purpose else { unreachable!("it serves a backup") };
     ("view", Reply::bulk(format!("{node}.{}.{}", view.mark.index, since.0)))
@@ -183,6 +192,9 @@ impl Node {
             return Err(Reply::err("TRYAGAIN the first key of the partition is on its way"));
         }
         let again = group.view.as_ref().is_some_and(|view| view.serves(backup));
+        if !again && group.withholds() {
+            return Err(Reply::err("TRYAGAIN the leader's state is in doubt: another is to lead"));
+        }
         let is_taken = group.view.is_some();
         if !again && (!self.queue_for_view(now, id, Claimant::Backup) || is_taken) {
             return Err(Reply::err(
@@ -215,6 +227,8 @@ impl Node {
             ("time", Reply::int(view.time.0)),
             ("keys", Reply::int(count)),
             ("bytes", Reply::int(group.machine.bytes())),
+            ("entries", digits(view.entries)),
+            ("sum", digits(view.sum)),
             ("chunk", Reply::Bulk(header)),
             view_row(self.identity.node, view),
         ]))
@@ -285,7 +299,7 @@ impl Node {
         let known = group.raft.term_at(after.index) == Some(after.term)
             && after.index <= applied
             && after.tail != 0
-            && self.tail(id, after.index) == after.tail;
+            && (after.tail == VOUCHED || self.tail(id, after.index) == after.tail);
         if !known {
             return Err(Reply::err(format!(
                 "GONE the log does not continue position {}: it was cut by a snapshot, or is another log",
@@ -296,7 +310,7 @@ impl Node {
         let first = group.raft.entries().next().map_or(0, |entry| entry.index);
         let before = usize::try_from(after.index + 1 - first.min(after.index + 1)).unwrap_or(0);
         let mut bytes = vec![KIND, VERSION];
-        let mut end = after;
+        let mut end = Place { tail: if after.tail == VOUCHED { 0 } else { after.tail }, ..after };
         for entry in group.raft.entries().skip(before + skipped) {
             if entry.index > upto || bytes.len() >= self.config.chunk_bytes {
                 break;
@@ -308,14 +322,15 @@ impl Node {
         }
         // The entries may be right and the state that they are added to wrong: it came from a replica that differed.
         let sums = [(applied, group.machine.sum()), group.rounds.held_at];
-        let sum = sums.iter().find(|it| it.0 == upto).map(|it| Reply::bulk(it.1.to_string()));
+        let sum = sums.iter().find(|it| it.0 == upto).map(|it| it.1);
         Ok(rows([
             ("index", Reply::int(end.index)),
             ("term", Reply::int(end.term)),
             ("tail", Reply::bulk(end.tail.to_string())),
             ("time", Reply::int(group.machine.time().0)),
+            ("group", Reply::int(id)),
             ("upto", Reply::int(upto)),
-            ("sum", sum.unwrap_or(Reply::Null)),
+            ("sum", digits(sum)),
             ("chunk", Reply::Bulk(bytes.into())),
         ]))
     }

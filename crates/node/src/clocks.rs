@@ -31,7 +31,7 @@ use stdx::{Duration, Instant, Mutant, NodeId, Now, WallClock};
 use wire::wire_struct;
 
 /// A clock that jumps by more has leapt. Over quorums, what has expired is kept so long.
-pub(crate) const LEAP: Duration = Duration::from_secs(60);
+pub const LEAP: Duration = Duration::from_secs(60);
 
 /// What a node says of its clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

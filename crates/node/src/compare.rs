@@ -13,8 +13,9 @@
 //!
 //! Meanwhile a scan in slices, of some groups in each period, compares the sum with the entries themselves, so that a
 //! sum that is wrong, or entries that changed under it, do not stay hidden. Whoever finds that makes the sum anew and
-//! tells the leader, who would not ask again while nothing is written.
+//! tells the leader, who would not ask again while nothing is written. It is in `doubt` then.
 
+mod doubt;
 mod rebuild;
 mod scan;
 mod vetting;
@@ -45,6 +46,14 @@ pub(crate) struct Compared {
     pub(crate) due: Option<(u64, NodeId)>,
     /// Its sum was made anew since it was last asked for.
     is_revised: bool,
+    /// What was applied then, until a majority has agreed.
+    doubt: Option<u64>,
+    /// As the leader: a judge that has another sum, while none has its own.
+    rival: Option<NodeId>,
+    /// An operator has chosen this replica since.
+    is_backed: bool,
+    /// The index of the last copy that was given with a sum.
+    lent: Option<u64>,
     /// As the leader: no sum has a majority. A copy of this state must not come to decide it.
     pub(crate) is_disputed: bool,
     vetting: Vetting,
@@ -73,8 +82,8 @@ impl Node {
                 self.snapshot_now(id, out); // Something was in the way.
             }
             let open = |it: &Group| {
-                let Compared { quarantined, is_revised, is_unsaved, .. } = it.compared;
-                quarantined || is_revised || is_unsaved || it.compares()
+                let Compared { is_revised, is_unsaved, .. } = it.compared;
+                !it.is_fit() || is_revised || is_unsaved || it.compares()
             };
             if self.groups.get(&id).is_some_and(|group| open(group)) {
                 self.census.unsettled.insert(id);
@@ -84,7 +93,8 @@ impl Node {
 
     /// A follower says its sum unasked. If the leader last asked about another index, it will ask again anyway.
     fn tell_revised(&mut self, id: GroupId, out: &mut Effects<Node>) {
-        let group = self.groups.get(&id).filter(|it| it.compared.is_revised && self.level > 0);
+        let is_open = |it: &Compared| it.is_revised || it.doubt.is_some();
+        let group = self.groups.get(&id).filter(|it| is_open(&it.compared) && self.level > 0);
         let Some(group) = group.filter(|it| !it.raft.is_leading()) else { return };
         let Some(leader) = group.leader_node() else { return };
         let (index, sum) = (group.machine.applied(), group.machine.sum());
@@ -180,6 +190,8 @@ impl Node {
         let keyspace = group.info.keyspace.name.clone();
         let agrees = |node: &NodeId| sums.get(node).is_some_and(|it| Some(it) == sums.get(&me));
         group.compared.wrong.retain(|node| !agrees(node));
+        let is_old_rival = group.compared.rival == Some(from) && !group.compared.is_disputed;
+        group.look_for_rival(me, &judges);
         match group.right_sum() {
             Some(right) => {
                 let wrong = sums.iter().filter(|(_, sum)| **sum != right).map(|(node, _)| node);
@@ -195,9 +207,16 @@ impl Node {
                         out.send_early(*node, self.packet(Content::Diverged { group: id, index }));
                     }
                 }
+                for (node, _) in sums.iter().filter(|(_, sum)| **sum == right) {
+                    self.tell_agreed(id, *node, (index, right), out);
+                }
             }
             None if judges.iter().all(|it| sums.contains_key(it)) => {
                 group.compared.is_disputed = true;
+                Node::event(out, Event::NoMajority { keyspace, index });
+            }
+            // For a whole period nobody has come who could decide it.
+            None if is_old_rival && group.compared.rival.is_some() => {
                 Node::event(out, Event::NoMajority { keyspace, index });
             }
             None => {}
@@ -319,6 +338,11 @@ impl Group {
         let equal = sums.values().all(|sum| Some(sum) == sums.values().next());
         let serves = self.raft.is_leading() && !self.info.is_witness();
         serves && !(*index == self.machine.applied() && all && equal)
+    }
+
+    /// Whether it may be given the lead.
+    pub(crate) fn is_fit(&self) -> bool {
+        !self.compared.quarantined && self.compared.doubt.is_none()
     }
 
     /// Whether this replica must not be read from.

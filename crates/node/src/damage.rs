@@ -9,11 +9,13 @@
 //! have had records there: not the one that was made in the place of the lost one, nor any that came later.
 
 use crate::api::Event;
+use crate::api::Output;
 use crate::catalog::{CATALOG_GROUP, Catalog, Keyspace, Partition};
 use crate::machine::Machine;
-use crate::message::{GroupId, Lost, Replica, tag};
+use crate::message::{Content, GroupId, Lost, Replica, tag};
 use crate::proposal::Outcome;
 use crate::quorum::is_leaderless;
+use crate::seal::Broken;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::Effects;
@@ -39,7 +41,30 @@ impl Node {
             let reason = broken.to_string();
             Node::event(out, Event::MessageDamaged { peer: from, keyspace, reason });
         }
+        if let raft::Message::Append { entries, .. } = message
+            && let Some(entry) = entries.iter().find(|it| self.check_seal(id, it).is_err())
+            && self.level >= crate::level::COPIES
+        {
+            // Early: it promises nothing.
+            out.send_early(from, self.packet(Content::Unsealed { group: id, index: entry.index }));
+        }
         true
+    }
+
+    /// A follower has got an entry broken. If it is so here, it would be sent for ever. The node stops, and does not
+    /// give the replica up: what its disk holds of the entry is likely to be whole.
+    pub(crate) fn check_sent(&mut self, id: GroupId, index: u64, out: &mut Effects<Node>) {
+        let Some(group) = self.groups.get(&id) else { return };
+        let entry = group.raft.entries().find(|it| it.index == index);
+        if let Some(Err(broken)) = entry.map(|it| self.check_seal(id, it)) {
+            let name = &group.info.keyspace.name;
+            let why = format!("entry {index} of keyspace {name} has changed in memory: {broken}");
+            self.stop(Output::Stop(why), out);
+        }
+    }
+
+    fn check_seal(&self, id: GroupId, entry: &raft::Entry) -> Result<(), Broken> {
+        crate::seal::entry(id, entry, self.config.planted)
     }
 
     /// Serves `id` no more. The catalog stays readable as of what was applied: a node without one could not say

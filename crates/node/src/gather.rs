@@ -133,7 +133,7 @@ impl Node {
         let id = group.info.group;
         let gathered = self.gathered.0.get(&id).map_or(0, |waiting| waiting.bytes);
         let logged = group.rounds.inherited + group.rounds.bytes + group.queue.bytes();
-        (gathered + logged) as u64 <= self.backlog_limit(id)
+        (gathered + logged) as u64 <= self.backlog_limit(id) && !self.spares_witness(group)
     }
 
     /// Leaves a client's write to a group that is led here for the group's next round.

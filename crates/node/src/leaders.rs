@@ -463,6 +463,9 @@ impl Node {
         if self.leaders.slow && !self.could_elect(group, mine) {
             return None;
         }
+        if group.is_in_doubt() {
+            return Some((to, true));
+        }
         // A new leader may not have heard yet that it was chosen. Under another, a copy would begin anew.
         let is_copied = self.is_copied(id)
             || group.raft.is_filling(now.mono)

@@ -52,6 +52,7 @@
 //! | 31 | entries of the twelfth; a replica says that it is in quarantine |
 //! | 32 | entries of the thirteenth |
 //! | 33 | entries of the fourteenth |
+//! | 34 | copies of a state come with its sum; a leader is told of an entry that comes broken |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -66,7 +67,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 33;
+pub const LEVEL: u16 = 34;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -234,6 +235,8 @@ pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
 pub(crate) const OUTLINES: u16 = 29;
 /// And the word of a replica in quarantine.
 pub(crate) const FITNESS: u16 = 31;
+/// And copies that are checked against their sender's sum, which hears of what comes broken.
+pub(crate) const COPIES: u16 = 34;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.
@@ -266,6 +269,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
         Content::Published { .. } | Content::Damaged { .. } => true,
         Content::Shortage(_) | Content::Capacity(_) | Content::Fitness { .. } => true,
+        Content::Miscopied { .. } | Content::Agreed { .. } | Content::Unsealed { .. } => true,
         _ => packet.vouched > Position(0),
     }
 }

@@ -135,11 +135,12 @@ pub use api::{
     Address, CROWD, ClientsConfig, Config, ConnId, Detector, Event, Member, Neighbours, Output,
     PeerStatus, ReplicaStatus, Request, Status, TablesConfig, Vitals,
 };
-pub use backup::{Export, Place};
+pub use backup::{Export, Place, VOUCHED};
 pub use catalog::{
     CATALOG_GROUP, Catalog, Cut, DEFAULT_GROUP, Handover, Keyspace, Move, NodeChange, Nodes,
     Partition, Planned, Registered, Reshard, Served, Stage, Standing,
 };
+pub use clocks::LEAP;
 pub use gateway::HangUp;
 pub use group::{Asker, Group};
 pub use heat::Traffic;
@@ -152,7 +153,7 @@ pub use open::{Engine, OpenError, Opened, open, start};
 pub use proposal::{Body, Item, Operation, Outcome, Proposal, Session};
 pub use quorum::{Given, Piece, Question};
 pub use recover::Start;
-pub use replay::{Replay, ReplayError, keys_in, no_keys};
+pub use replay::{Listed, Replay, ReplayError, commands_in, keys_in, no_keys};
 pub use resize::Sizes;
 pub use restore::{Load, Loading};
 pub use salvage::{Loss, Salvage, Salvaged};

@@ -119,6 +119,31 @@ pub enum Content {
         /// Where it was seen.
         index: u64,
     },
+    /// The leader tells a replica in doubt that a majority has its state.
+    Agreed {
+        /// The group.
+        group: GroupId,
+        /// Where it was seen.
+        index: u64,
+        /// Of the state.
+        sum: u64,
+    },
+    /// To the leader: the entries of a state that it has given are not what it said.
+    Miscopied {
+        /// The group.
+        group: GroupId,
+        /// Of the state.
+        index: u64,
+        /// They sum up to so much more, modulo 2^64.
+        by: u64,
+    },
+    /// To the leader: an entry has come with its seal broken.
+    Unsealed {
+        /// The group.
+        group: GroupId,
+        /// The entry.
+        index: u64,
+    },
     /// To the catalog's leader: replicas of the sender will never speak again.
     Damaged {
         /// Their ids.
@@ -219,7 +244,7 @@ pub enum Content {
     Shortage(crate::Shortage),
     /// How many bytes of states, those that it has included, the sender's disk could hold without one.
     Capacity(u64),
-    /// Whether the sender's replica could lead: not in quarantine.
+    /// Whether the sender's replica could lead: neither in quarantine nor in doubt.
     Fitness {
         /// Its group.
         group: GroupId,
@@ -284,6 +309,9 @@ wire_enum!(Content, version 1 {
     74 => Shortage(shortage),
     75 => Capacity(bytes),
     76 => Fitness { group, is_fit },
+    77 => Agreed { group, index, sum },
+    78 => Miscopied { group, index, by },
+    79 => Unsealed { group, index },
 });
 
 /// What a node writes to its log.

@@ -4,15 +4,43 @@
 use crate::backup::{Logged, logged};
 use crate::contract::TableKind;
 use crate::machine::{CLOSED, Machine};
-use crate::proposal::Proposal;
+use crate::proposal::{Item, Operation, Proposal};
 use core::fmt;
 use data::Db;
 use stdx::{Planted, WallClock};
 use wire::WireError;
+use wire::resp::Args;
 
 /// How many keys a chunk of a full state holds, if it can be read.
 pub fn keys_in(chunk: &[u8]) -> Result<u64, WireError> {
     data::entries(chunk)?.try_fold(0, |count, part| Ok(count + u64::from(!part?.goes_on)))
+}
+
+/// What clients have asked for in one entry.
+#[derive(Clone, Debug)]
+pub struct Listed {
+    /// Its position.
+    pub index: u64,
+    /// The leader's clock then.
+    pub time: WallClock,
+    /// Of a script, those that it has called, if its leader has run it ahead. They may have failed, or been repeats.
+    pub commands: Vec<Args>,
+}
+
+/// The entries of a piece of a log that have commands.
+pub fn commands_in(piece: &[u8]) -> Result<Vec<Listed>, WireError> {
+    let mut all = Vec::new();
+    for Logged { index, payload, .. } in logged(piece)? {
+        let Some(payload) = payload else { continue };
+        let Proposal { stamp: time, body, .. } = wire::decode_all(&payload)?;
+        let commands: Vec<Args> = match (&body.operation, body.operation.batch()) {
+            (_, Some((items, _))) => items.iter().flat_map(Item::commands).cloned().collect(),
+            (Operation::Wait { args, .. }, _) => vec![args.clone()],
+            _ => continue,
+        };
+        all.push(Listed { index, time, commands });
+    }
+    Ok(all)
 }
 
 /// The chunk of a restore that brings no keys.

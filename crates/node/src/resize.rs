@@ -57,6 +57,8 @@ struct Survey {
     /// Where half of the keys are on either side, and half of the commands.
     middle: Option<String>,
     busy_middle: Option<String>,
+    /// Its time would make the keys of a neighbour expire.
+    has_leapt: bool,
 }
 
 /// What the catalog's leader knows of sizes.
@@ -86,6 +88,7 @@ impl Survey {
             rate: number("reads") + number("writes"),
             middle: text("middle"),
             busy_middle: text("busy middle"),
+            has_leapt: row("time").is_some(),
         })
     }
 }
@@ -128,6 +131,8 @@ impl Node {
             ("middle", places(&sample)),
             ("busy middle", if alone { Reply::Null } else { places(heat.newest(now)) }),
         ];
+        let leapt = self.groups.get(&id).filter(|it| it.machine.has_leapt(now));
+        rows.extend(leapt.map(|it| ("time", text(it.machine.ahead_of(now)))));
         if slice.is_some() {
             rows.extend([
                 ("keys that would go", part(count)),
@@ -240,7 +245,8 @@ impl Node {
         let placement::Scheme::Range { bounds } = &keyspace.scheme else { return None };
         let at = String::from_utf8(bounds.get(nth - 1)?.clone()).ok()?;
         let bytes = before.bytes + it.bytes;
-        (idle && bytes < sizes.merge_bytes && !sizes.is_too_large(bytes))
+        let is_timely = !before.has_leapt && !it.has_leapt;
+        (idle && is_timely && bytes < sizes.merge_bytes && !sizes.is_too_large(bytes))
             .then(|| (keyspace.name.clone(), Cut::Merge { at }))
     }
 }

@@ -133,16 +133,23 @@ pub(crate) fn open(group: GroupId, payload: &Bytes, planted: Planted) -> Result<
     Ok(wire::decode_shared(payload)?)
 }
 
+/// As [`intact`], of any entry.
+pub(crate) fn entry(group: GroupId, entry: &raft::Entry, planted: Planted) -> Result<(), Broken> {
+    match &entry.kind {
+        Kind::Command(payload) => intact(group, payload, planted),
+        Kind::Noop | Kind::Config(_) => Ok(()),
+    }
+}
+
 /// Whether what a message of consensus brings is what was sealed for `group`: commands, and a chunk.
 pub(crate) fn message(group: GroupId, message: &Message, planted: Planted) -> Result<(), Broken> {
     if planted.is(Mutant::TrustMessages) {
         return Ok(());
     }
     match message {
-        Message::Append { entries, .. } => entries.iter().try_for_each(|entry| match &entry.kind {
-            Kind::Command(payload) => intact(group, payload, planted),
-            Kind::Noop | Kind::Config(_) => Ok(()),
-        }),
+        Message::Append { entries, .. } => {
+            entries.iter().try_for_each(|it| entry(group, it, planted))
+        }
         Message::Chunk { mark, bytes, .. } if bytes.first() == Some(&SEALED) => {
             Chunk::read(group, mark.index, bytes, planted).map(|_| ())
         }

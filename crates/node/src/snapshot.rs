@@ -40,6 +40,9 @@ pub(crate) struct View {
     pub(crate) time: WallClock,
     /// About how many bytes all its chunks have.
     pub(crate) size: u64,
+    /// What its entries sum up to, for whoever is given it; and for a backup, what all of it does.
+    pub(crate) entries: Option<u64>,
+    pub(crate) sum: Option<u64>,
     chunks: Chunks,
     /// Read, and not sealed yet: that takes knowing whether another follows.
     made: Option<Vec<u8>>,
@@ -190,18 +193,23 @@ impl Node {
 
     fn freeze(&mut self, id: GroupId, purpose: Purpose) {
         let chunk_bytes = self.config.chunk_bytes;
+        let entries = if matches!(purpose, Purpose::Write { .. }) { None } else { self.lend(id) };
+        let plain = matches!(purpose, Purpose::Backup { .. });
         let group = self.groups.get_mut(&id).expect("frozen groups exist");
         assert!(group.view.is_none(), "two views of one group");
         group.line.serve(purpose);
         let mark = group.applied_mark();
-        let header = group.machine.freeze();
+        let sum = plain.then(|| group.machine.sum());
+        let header = match entries.filter(|_| !plain) {
+            Some(entries) => Machine::promise(group.machine.freeze(), entries),
+            None => group.machine.freeze(),
+        };
         // A table on disk has yet to read its first chunk, but it has one if it has a key, or a part of one.
         let empty =
             group.machine.keys().is_none_or(|it| it.db.is_empty() && !it.db.is_assembling());
         let next = if empty { Lookup::Ready(None) } else { group.machine.chunk(chunk_bytes) };
         let mut chunks = Chunks::new(id, mark.index, self.config.planted);
         let sealed = chunks.seal(&header, empty);
-        let plain = matches!(purpose, Purpose::Backup { .. });
         let first = if plain { Bytes::from(header) } else { sealed };
         let (bytes, given) = (first.len() as u64, Some(first));
         let (made, wanted, logged) = (None, None, group.raft.log_bytes());
@@ -212,6 +220,8 @@ impl Node {
             keys,
             time,
             size: group.machine.bytes(),
+            entries,
+            sum,
             chunks,
             made,
             next,
@@ -368,6 +378,9 @@ impl Node {
         }
         let node = self.groups[&id].info.keyspace.node_of(to);
         let is_vain = node.is_some_and(|it| self.takes_no_snapshot(id, it));
+        if self.groups[&id].withholds() || self.would_break_tie(now, id, to) {
+            return self.transfer_over(id, to, transfer);
+        }
         if !has_view && (is_vain || !self.has_room_to_send(id, to)) {
             return; // Not in line either, where it would keep the group from its own snapshots.
         }

@@ -367,8 +367,9 @@ impl Node {
             return Ok(());
         }
         let nodes: Vec<String> = short.iter().map(NodeId::to_string).collect();
-        let remedy =
-            if shortage == Shortage::Growth { "delete keys" } else { "flush or drop a keyspace" };
+        let may_delete =
+            shortage == Shortage::Growth && self.has_space(group, Shortage::Writes).is_ok();
+        let remedy = if may_delete { "delete keys" } else { "flush or drop a keyspace" };
         Err(Reply::err(format!(
             "OOM disk space is short for keyspace {} (nodes: {}): {remedy}, or add space",
             partition.name,

@@ -28,6 +28,8 @@ pub(crate) struct Staging {
 pub(crate) struct Loading {
     pub(crate) index: u64,
     pub(crate) machine: Machine,
+    /// What its entries are to sum up to, if that is said.
+    promised: Option<u64>,
     chunks: Chunks,
 }
 
@@ -77,8 +79,9 @@ impl Loading {
         planted: Planted,
     ) -> Result<Loading, Broken> {
         let mut chunks = Chunks::new(group, index, planted);
-        let machine = Machine::stage(chunks.open(first)?, db, planted)?;
-        Ok(Loading { index, machine, chunks })
+        let head = chunks.open(first)?;
+        let (machine, promised) = (Machine::stage(head, db, planted)?, Machine::promised(head));
+        Ok(Loading { index, machine, promised, chunks })
     }
 
     /// Adds the next chunk.
@@ -128,7 +131,11 @@ impl Node {
                 _ => return, // A chunk of a transfer that was dropped.
             }
         };
-        if loaded.is_err() {
+        let all = self.groups[&id].staging.as_ref().map(|it| &it.loading).filter(|it| it.whole());
+        let is_miscopied = |it: &Loading| self.is_miscopied(id, (&it.machine, it.promised), out);
+        let is_wrong = loaded.is_err() || all.is_some_and(is_miscopied);
+        let group = self.groups.get_mut(&id).expect("its core just spoke");
+        if is_wrong {
             // Never installed: the core's transfer starves and starts over.
             return self.sweep.unstage(group.staging.take());
         }

@@ -205,9 +205,10 @@ impl Node {
             }
             Content::Compare { group, index } => self.compare_at(group, (index, from), out),
             Content::Sum { group, index, sum } => self.summed(now, group, (from, index, sum), out),
-            Content::Diverged { group, index } => {
-                self.hear_diverged(now, from, (group, index), out);
-            }
+            Content::Diverged { group, index } => self.outvoted(now, from, (group, index), out),
+            Content::Agreed { group, index, sum } => self.agreed(group, (index, sum), out),
+            Content::Miscopied { group, index, by } => self.miscopied(group, (index, by), out),
+            Content::Unsealed { group, index } => self.check_sent(group, index, out),
             Content::Damaged { replicas } => self.hear_damaged(now, replicas, out),
             Content::Relayed { from: first, to, wrapped } => {
                 if let Some(packet) = self.relayed(from, (first, to, wrapped), out) {
@@ -243,7 +244,7 @@ impl Node {
     }
 
     /// Only its leader tells a replica that it differs.
-    fn hear_diverged(
+    fn outvoted(
         &mut self,
         now: Now,
         from: NodeId,

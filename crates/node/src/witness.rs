@@ -4,6 +4,9 @@
 //! What it keeps for a replica that is away counts towards the node's ceiling of memory. There it takes no more
 //! commands: writes stop rather than rest on one disk. It does take a new leader's log up to its first entry, without
 //! which that serves no reads; changes of members; and what overwrites entries of its own.
+//!
+//! The move that replaces the missing replica would wait for ever behind the commands that it has refused. So during
+//! a move it takes as many more as a leader may hold, and the leader adds none.
 
 use crate::api::Event;
 use crate::contract::TableKind;
@@ -60,7 +63,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> bool {
         let raft::Message::Append { term, entries, commit, .. } = message else { return false };
-        let is_full = self.is_full();
+        let is_full = self.is_full() && !self.makes_room_for_move(id);
         let group = self.groups.get_mut(&id).expect("it has a message");
         let bytes = group.raft.bytes_in_memory() as u64;
         let is_full = is_full && bytes > LEAST_BACKLOG;
@@ -77,6 +80,34 @@ impl Node {
             entries.truncate(entries.iter().rposition(is_needed).map_or(0, |last| last + 1));
         }
         is_full && entries.is_empty() && *commit <= group.raft.commit_index()
+    }
+
+    fn makes_room_for_move(&self, id: GroupId) -> bool {
+        self.used <= self.config.tables.memory + 2 * self.backlog_limit(id) && self.is_moving(id)
+    }
+
+    fn is_moving(&self, id: GroupId) -> bool {
+        self.catalog().partition(id).is_some_and(|it| it.move_underway().is_some())
+    }
+
+    /// Whether writes to a group that is led here would keep its move from passing the witness.
+    pub(crate) fn spares_witness(&self, group: &Group) -> bool {
+        let id = group.info.group;
+        let has_one = group.info.keyspace.contract.witness.is_some();
+        has_one && self.is_moving(id) && self.full_witness(id).is_some()
+    }
+
+    /// The node of a group's witness, if it has no room and the others are no majority.
+    pub(crate) fn full_witness(&self, id: GroupId) -> Option<NodeId> {
+        let (keyspace, partition) = self.catalog().served_by(id)?;
+        let voters = partition.serving();
+        let witness = keyspace.contract.witness_of(voters)?;
+        let is_own = witness == self.identity.node;
+        let is_full = if is_own { self.is_full() } else { self.leaders.is_full(witness) };
+        let counts =
+            |node| node != witness && !self.is_dead(node) && !partition.is_damaged(voters, node);
+        let others = voters.iter().filter(|(_, node)| counts(*node)).count();
+        (is_full && others < protocol::quorum::majority(voters.len())).then_some(witness)
     }
 
     /// Gives the core a snapshot for the witness `to`: one chunk, of no view, that says how far this replica is.

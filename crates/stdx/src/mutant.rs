@@ -461,6 +461,10 @@ pub enum Mutant {
     TrimBehindRebuild,
     /// node: a replica whose entries have changed under its sum waits to be asked, which in an idle group it never is.
     KeepNewSum,
+    /// node: such a replica goes on leading, and gives its state to others, before a majority has agreed with it.
+    SpreadInDoubt,
+    /// node: nobody checks that the entries of a state that is copied are what their sum at the sender says.
+    TrustCopies,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

@@ -1,5 +1,6 @@
 //! Bringing a backup up to date.
 
+use super::origin::Origin;
 use super::{
     Client, Failure, File, Kind, Manifest, Place, Progress, Source, begin, full, sync_folder, write,
 };
@@ -20,7 +21,8 @@ pub(super) fn add(
         return Err(format!("{dir}: holds keyspace {held}, not {keyspace}: take another folder"));
     }
     let last = manifest.last().clone();
-    match entries(client, (keyspace, dir), &last, upto) {
+    let is_known = Origin::of(client)?.is_surely(&manifest.origin);
+    match entries(client, (keyspace, dir), (&last, manifest.group.filter(|_| is_known)), upto) {
         Ok(Some(file)) => manifest.files.push(file),
         Ok(None) => {
             nothing_new(dir, last.index);
@@ -51,18 +53,26 @@ pub(super) fn add(
     added(source, &manifest, dir)
 }
 
-/// The entries behind `last`, as a file in `dir`; `None` if there are none.
+/// The entries behind `last`, as a file in `dir`; `None` if there are none. They are of this `group`, if cluster and
+/// group are known: else only a command before them can show that.
 fn entries(
     client: &mut Client,
     (keyspace, dir): (&str, &Path),
-    last: &File,
+    (last, group): (&File, Option<u64>),
     upto: u64,
 ) -> Result<Option<File>, Failure> {
     let log = |client: &mut Client, from: &Place, upto: u64| {
         let [index, term, upto] = [from.index, from.term, upto].map(|n| n.to_string());
         let words = [b"ATOLL", b"BACKUP".as_slice(), b"LOG", keyspace.as_bytes()];
-        let rest = [&index, &term, &from.tail, &upto].map(String::as_bytes);
-        client.fields(&[words, rest].concat())
+        let vouched = node::VOUCHED.to_string();
+        let has_none = from.tail == "0";
+        let tail = if has_none { group.map_or("0", |_| &vouched) } else { &from.tail };
+        let rest = [&index, &term, tail, &upto].map(str::as_bytes);
+        let said = client.fields(&[words, rest].concat())?;
+        if has_none && said.number("group").ok() != group {
+            return Err(format!("GONE position {index} is of another log"));
+        }
+        Ok(said)
     };
     let start =
         Place { index: last.index, term: last.term, tail: last.tail.clone(), ..Place::default() };
@@ -87,7 +97,7 @@ fn entries(
         }
         Ok(())
     })?;
-    let state = first.number("sum").ok().map(|sum| format!("{sum:016x}"));
+    let state = super::sum_of(&first);
     Ok(Some(File { state, ..Place { after: last.index, ..place }.file(name, Kind::Log, written) }))
 }
 

@@ -53,7 +53,7 @@ pub(crate) struct File {
     pub(crate) chunks: u64,
     /// The file's checksum: that of its last chunk.
     pub(crate) checksum: String,
-    /// What the keyspace summed up to at `index`, if its leader knew when these entries were asked for.
+    /// What the keyspace summed up to at `index`, if its leader knew when this was asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) state: Option<String>,
 }

@@ -34,6 +34,11 @@ impl Origin {
         !agree.unwrap_or(self.is_unknown() || earlier.is_unknown() || was_replaced)
     }
 
+    /// Whether it is known to be the `earlier` one.
+    pub(super) fn is_surely(&self, earlier: &Origin) -> bool {
+        self.0.iter().any(|(name, it)| earlier.0.get(name) == Some(it))
+    }
+
     /// Fails if what is `held` in `dir` is of another cluster.
     pub(super) fn may_add_to(&self, dir: &Path, held: &Manifest) -> Result<(), Failure> {
         if !self.differs_from(&held.origin) {

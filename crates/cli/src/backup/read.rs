@@ -10,7 +10,7 @@ use std::path::Path;
 use stdx::Planted;
 
 /// Hands every chunk of a file to `each`; damage and what `each` refuses are named by file and offset.
-fn chunks(
+pub(super) fn chunks(
     dir: &Path,
     file: &File,
     planted: Planted,

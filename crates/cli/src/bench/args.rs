@@ -9,6 +9,10 @@ use std::path::PathBuf;
 /// A year: times of a run are nanoseconds in 64 bits, and are added.
 const MOST_SECONDS: u64 = 365 * 24 * 60 * 60;
 
+/// What a history has no use for. Each of its arguments names them: clap waives `requires` beside a conflict.
+const OF_LOAD: [&str; 9] =
+    ["workload", "keys_by", "value", "load", "rate", "requests", "json", "pipeline", "keyspaces"];
+
 /// `atoll bench`
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
@@ -98,20 +102,17 @@ pub(crate) struct Bench {
     pub(crate) compare: Vec<PathBuf>,
 
     /// Instead of measuring, record a history for `atoll check`: a JSON line per operation
-    #[arg(long, help_heading = "Histories", value_name = "FILE",
-        conflicts_with_all = [
-            "workload", "keys_by", "value", "load", "rate", "requests", "json", "pipeline", "keyspaces"
-        ])]
+    #[arg(long, help_heading = "Histories", value_name = "FILE", conflicts_with_all = OF_LOAD)]
     pub(crate) history: Option<PathBuf>,
     /// Wait so many seconds between the last write of all and the last reads, for replicas to converge
-    #[arg(long, help_heading = "Histories", value_name = "SECONDS", requires = "history",
+    #[arg(long, help_heading = "Histories", value_name = "SECONDS", requires = "history", conflicts_with_all = OF_LOAD,
         value_parser = value_parser!(u64).range(..=MOST_SECONDS))]
     pub(crate) settle: Option<u64>,
     /// What is done to single nodes of the cluster of its own
-    #[arg(long, help_heading = "Histories", value_delimiter = ',', requires = "history")]
+    #[arg(long, help_heading = "Histories", value_delimiter = ',', requires = "history", conflicts_with_all = OF_LOAD)]
     pub(crate) nemesis: Vec<Trouble>,
     /// That cluster is founded by an earlier binary, and upgraded to this one by --nemesis restart
-    #[arg(long, help_heading = "Histories", value_name = "BINARY", requires = "nemesis")]
+    #[arg(long, help_heading = "Histories", value_name = "BINARY", requires = "nemesis", conflicts_with_all = OF_LOAD)]
     pub(crate) upgrade_from: Option<PathBuf>,
 }
 

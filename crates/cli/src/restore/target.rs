@@ -82,7 +82,7 @@ impl<'a> Target<'a> {
             // One over quorums does not know the question.
             let Some(all) = self.statuses().ok().filter(|all| is_of(all, wanted)) else {
                 return Err(format!(
-                    "keyspace {name} exists already; to restore only another, name its folder"
+                    "keyspace {name} exists already: drop it first; or, to restore only another, name its folder"
                 ));
             };
             self.tell_counts(&all, wanted);

@@ -31,3 +31,10 @@ fn the_busiest_comes_first_and_advice_below() {
         ]
     );
 }
+
+#[test]
+fn partitions_are_named_whether_they_have_a_leader_or_not() {
+    let info =
+        "node:1\r\nkeyspace_catalog:group=0,leader=1\r\nkeyspace_a/0:group=2,leader=none\r\n";
+    assert_eq!(held(info), ["a/0"]);
+}

@@ -54,6 +54,11 @@ impl Db {
         digest.finish()
     }
 
+    /// A copy has shown that the entries sum up to so much more than [`Db::true_sum`] said, modulo 2^64.
+    pub fn revise_sum(&mut self, by: u64) {
+        self.sum.revise(by);
+    }
+
     /// Goes on comparing the sum with what is stored, some `bytes` a time, and no less than one string. Says that it
     /// was right at the end of the table; that it was wrong there, or at the end of a large collection. From then on it
     /// is right. Not so of a table on disk, which is taken to be: its blocks have checksums.

@@ -179,7 +179,7 @@ impl Db {
     }
 
     /// The sum of the entries as they are.
-    pub(super) fn true_sum(&self) -> u64 {
+    pub fn true_sum(&self) -> u64 {
         self.unweighed.keys.iter().fold(self.sum.all(), |sum, key| sum.wrapping_add(self.owed(key)))
     }
 

@@ -25,6 +25,8 @@ pub(super) struct Rebuild {
     machine: Option<Machine>,
     /// Which view the head was of. Older leaders do not say.
     view: Option<Reply>,
+    /// What its entries are to sum up to, if that is said.
+    promised: Option<u64>,
     stage: Stage,
 }
 
@@ -48,8 +50,8 @@ impl Node {
             return;
         }
         let term = group.raft.term();
-        let rebuild =
-            Rebuild { backup, term, seq: 0, machine: None, view: None, stage: Stage::Asked };
+        let (machine, view, promised, stage) = (None, None, None, Stage::Asked);
+        let rebuild = Rebuild { backup, term, seq: 0, machine, view, promised, stage };
         group.compared.rebuild = Some(Box::new(rebuild));
         self.hold_log(id);
         self.rebuild_request(now, id, Export::Begin { backup }, out);
@@ -76,10 +78,12 @@ impl Node {
         if rebuild.backup != backup || rebuild.stage != Stage::Asked {
             return; // Of an earlier attempt; or the answer to its last word, that the leader may drop its view.
         }
-        let piece = match outcome {
-            Outcome::Done(replies) => replies.first().and_then(piece),
+        let reply = match outcome {
+            Outcome::Done(replies) => replies.first(),
             _ => None,
         };
+        let piece = reply.and_then(piece);
+        rebuild.promised = rebuild.promised.or_else(|| reply.and_then(promised));
         let taken = piece.and_then(|(chunk, last, view)| {
             match &mut rebuild.machine {
                 None => rebuild.machine = Some(Machine::stage(chunk, db, planted).ok()?),
@@ -110,6 +114,10 @@ impl Node {
             }
             Some(true) => {
                 rebuild.stage = Stage::Whole;
+                let (promised, copy) = (rebuild.promised, self.groups[&id].compared.machine());
+                if self.is_miscopied(id, (copy.expect("just taken"), promised), out) {
+                    return self.give_up_rebuild(id, out);
+                }
                 self.rebuild_request(now, id, Export::End { backup }, out);
                 self.rebuilt(now, id, out);
             }
@@ -172,6 +180,7 @@ impl Node {
         (group.paused, group.view) = (None, None);
         group.reads.values_mut().for_each(|read| read.loading = None);
         (group.compared.quarantined, group.compared.is_revised) = (false, false);
+        (group.compared.doubt, group.compared.lent) = (None, None);
         group.compared.is_unsaved = true;
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
@@ -216,4 +225,10 @@ fn piece(reply: &Reply) -> Option<(&[u8], bool, Option<&Reply>)> {
     let Some(Reply::Bulk(chunk)) = row("chunk") else { return None };
     let last = row("last") == Some(&Reply::Int(1)) || row("keys") == Some(&Reply::Int(0));
     Some((chunk, last, row("view")))
+}
+
+/// What the head says that the entries sum up to.
+fn promised(reply: &Reply) -> Option<u64> {
+    let Some(Reply::Bulk(digits)) = reply.field("entries") else { return None };
+    core::str::from_utf8(digits).ok()?.parse().ok()
 }

@@ -2,12 +2,11 @@
 //!
 //! Invariants: no step scans more than a slice of each; over time no group has more than [`SLICES`] in a turn.
 
-use crate::api::Event;
 use crate::message::GroupId;
 use crate::state::{Node, Timer};
 use alloc::collections::BTreeMap;
 use protocol::Effects;
-use stdx::{Duration, Mutant, Now};
+use stdx::{Duration, Now};
 
 /// In bytes, as [`data::Db::check_sum`] counts them: about a thousand small keys.
 const SLICE: usize = 1 << 20;
@@ -69,9 +68,7 @@ impl Node {
             return self.census.scan.slices < SLICES || keys.db.is_audited();
         };
         if !is_right {
-            Node::event(out, Event::SumWrong { keyspace: group.info.keyspace.name.clone() });
-            group.compared.is_revised = !self.config.planted.is(Mutant::KeepNewSum);
-            self.census.unsettled.insert(id);
+            self.revised(id, out);
         }
         false
     }

@@ -64,6 +64,7 @@ impl Node {
         busy: Busy,
         then: impl FnOnce(u64) -> What,
     ) {
+        let took = self.took(now, id, &busy);
         let Busy { commands, parts, deadline, .. } = busy;
         let conn = self.conn(id);
         conn.limit = Some(deadline);
@@ -72,12 +73,13 @@ impl Node {
                 let epoch = epoch.unsigned_abs();
                 self.wait(now, id, then(epoch), commands);
                 self.gateway.waiting.insert(id);
-                self.wake_waiting();
+                self.wake_waiting(now);
             }
             reply => {
                 let reply = reply.unwrap_or_else(|| Reply::err("ERR no answer from the catalog"));
                 conn.limit = None;
                 conn.reply(&reply);
+                self.count_reply(id, &commands[0], took);
                 self.gateway.ready.push_back(id);
             }
         }

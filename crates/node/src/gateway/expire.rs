@@ -157,10 +157,11 @@ impl Node {
                 | What::Level(_)
                 | What::Relay { write: false }
         );
-        let conn = self.gateway.conns.get_mut(&id).expect("just released");
+        let took = self.took(now, id, &busy);
         for args in &busy.commands {
             let may_be_done = any_write && sent && !lenient && (atomic || may_write(args));
-            conn.failed(args, &self.gateway.counters.too_late(may_be_done, &reason));
+            let error = self.gateway.counters.too_late(may_be_done, &reason);
+            self.fail(id, args, took, &error);
         }
         self.gateway.ready.push_back(id);
     }
@@ -255,6 +256,11 @@ impl Node {
         }
         if self.is_stalled(now, group) {
             return format!("no quorum: too many disks of keyspace {name} do not sync");
+        }
+        if let Some(node) = self.full_witness(group) {
+            return format!(
+                "no quorum: keyspace {name} lacks a replica, and its witness on node {node} has no more memory"
+            );
         }
         if self.groups.get(&group).is_some_and(|it| it.is_quarantined()) {
             return format!(

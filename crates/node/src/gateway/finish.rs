@@ -172,7 +172,7 @@ impl Node {
                 self.forget(number);
             }
             self.gateway.waiting.insert(id);
-            self.wake_waiting();
+            self.wake_waiting(now);
             return;
         }
         // Of several parts this one did nothing, and the others stand.
@@ -186,7 +186,12 @@ impl Node {
     pub(super) fn complete(&mut self, now: Now, id: ConnId, out: &mut Effects<Node>) {
         let mut busy = self.release(id).expect("completed what was under way");
         self.time(now, id, &busy);
-        self.gateway.stats.completed(&busy, now.mono.since(busy.since));
+        let took = now.mono.since(busy.since);
+        let is_run = matches!(busy.what, What::Batch(_) | What::Dealt);
+        let single = busy.commands.first().filter(|_| !is_run).cloned();
+        if is_run {
+            self.gateway.stats.completed(&busy, took);
+        }
         let conn = self.gateway.conns.get_mut(&id).expect("just seen");
         match busy.what.clone() {
             What::Batch(_) => conn.reply_to_batch(busy),
@@ -222,7 +227,7 @@ impl Node {
             }
             What::Invite { disk } => self.invited(id, disk, &busy),
             What::Refresh => {
-                self.refreshed(id, busy);
+                self.refreshed(now, id, busy);
                 return;
             }
             What::Drop { name } => {
@@ -241,12 +246,13 @@ impl Node {
                 unreachable_wait(&busy.parts);
             }
         }
+        single.iter().for_each(|args| self.count_reply(id, args, took));
         self.confirm(id);
         self.gateway.ready.push_back(id);
     }
 
     /// The leader has said how new its catalog is. It may be ahead of the one here.
-    fn refreshed(&mut self, id: ConnId, mut busy: Busy) {
+    fn refreshed(&mut self, now: Now, id: ConnId, mut busy: Busy) {
         let newest = match busy.parts.first().and_then(|part| part.replies.first()) {
             Some(Reply::Int(epoch)) => epoch.unsigned_abs(),
             _ => self.catalog().epoch,
@@ -258,7 +264,7 @@ impl Node {
         self.conn(id).busy = Some(busy);
         self.arm_deadlines();
         self.gateway.waiting.insert(id);
-        self.wake_waiting();
+        self.wake_waiting(now);
     }
 
     /// Takes what a connection waits for off it, and off all lists.

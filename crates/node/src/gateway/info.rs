@@ -63,7 +63,7 @@ impl Node {
                 row("redis_mode", &self.mode());
                 row("atoll_version", &self.config.version);
                 row("arch_bits", &64);
-                row("run_id", &format!("{:040x}", self.identity.disk));
+                row("run_id", &format!("{:024x}{:016x}", self.identity.disk, self.identity.life));
                 row("server_time_usec", &now.wall.0);
                 row("uptime_in_seconds", &up);
                 row("uptime_in_days", &(up / 86_400));

@@ -194,6 +194,7 @@ impl Node {
         busy: Busy,
         out: &mut Effects<Node>,
     ) {
+        let took = self.took(now, id, &busy);
         let Busy { commands, parts, deadline, .. } = busy;
         let reply = parts.into_iter().next().and_then(|part| part.replies.into_iter().next());
         self.conn(id).limit = Some(deadline);
@@ -202,7 +203,7 @@ impl Node {
                 let epoch = epoch.unsigned_abs();
                 self.wait(now, id, What::Decide { name, epoch, implicit }, commands);
                 self.gateway.waiting.insert(id);
-                self.wake_waiting();
+                self.wake_waiting(now);
             }
             // Somebody else was faster: wait until this node knows, then go on.
             Some(Reply::Error(text)) if implicit && text.contains("exists") => {
@@ -213,9 +214,8 @@ impl Node {
                 self.refresh_again(now, (id, deadline), commands, out);
             }
             reply => {
-                let conn = self.gateway.conns.get_mut(&id).expect("still open");
                 let reply = reply.unwrap_or_else(|| Reply::err("ERR no answer from the catalog"));
-                commands.iter().for_each(|args| conn.failed(args, &reply));
+                commands.iter().for_each(|args| self.fail(id, args, took, &reply));
                 self.gateway.ready.push_back(id);
             }
         }
@@ -259,7 +259,7 @@ impl Node {
         self.create_replicas(now, out);
         self.follow_owners(now, out);
         self.create_quorums(now, out);
-        self.wake_waiting();
+        self.wake_waiting(now);
         self.spread_all_anew(now, out);
         self.drive_reshards(now, out);
         self.drive_declarations(now, out);
@@ -269,7 +269,7 @@ impl Node {
     }
 
     /// Connections whose wait for the catalog is over.
-    pub(crate) fn wake_waiting(&mut self) {
+    pub(crate) fn wake_waiting(&mut self, now: Now) {
         let waiting: Vec<ConnId> = self.gateway.waiting.iter().copied().collect();
         for id in waiting {
             let conn = &self.gateway.conns[&id];
@@ -295,18 +295,22 @@ impl Node {
             };
             let Some(verdict) = verdict else { continue };
             let busy = self.release(id).expect("just seen");
+            let took = self.took(now, id, &busy);
             let conn = self.gateway.conns.get_mut(&id).expect("just seen");
             match verdict {
                 Ok(None | Some(true)) => {
                     conn.fresh = matches!(busy.what, What::Epoch { fresh: true, .. });
                     conn.requeue(busy.commands, Some(busy.deadline));
                 }
-                Ok(Some(false)) => match &busy.what {
-                    What::Known { reply, .. } => conn.reply(reply),
-                    _ => conn.reply(&Reply::ok()),
-                },
+                Ok(Some(false)) => {
+                    match &busy.what {
+                        What::Known { reply, .. } => conn.reply(reply),
+                        _ => conn.reply(&Reply::ok()),
+                    }
+                    self.count_reply(id, &busy.commands[0], took);
+                }
                 Err(refusal) => {
-                    busy.commands.iter().for_each(|args| conn.failed(args, &refusal));
+                    busy.commands.iter().for_each(|args| self.fail(id, args, took, &refusal));
                 }
             }
             self.gateway.ready.push_back(id);

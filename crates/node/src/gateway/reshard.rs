@@ -75,6 +75,12 @@ impl Node {
         }
         let change = Change::Cut { name: name.clone(), cut: cut.clone() };
         self.foresee(now, change.clone())?;
+        // Who takes keys in takes the later of two times. A new partition has no keys of its own to lose by that.
+        let joins = matches!(cut, Cut::Merge { .. } | Cut::Place { .. });
+        let joined = self.catalog().get(&name).filter(|_| joins);
+        if let Some((ahead, true)) = joined.and_then(|it| self.furthest_ahead(now, it)) {
+            return Err(Reply::err(format!("ERR keys would expire early: the time of {ahead}")));
+        }
         if preview {
             let it = self.catalog().preview(&name, &cut);
             let it = it.map_err(|why| Reply::err(format!("ERR {why}")))?;

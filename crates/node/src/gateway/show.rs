@@ -39,6 +39,7 @@ impl Node {
         } else if let Some(partition) = partition {
             rows.extend(self.details(now, partition));
         } else {
+            rows.extend(self.furthest_ahead(now, keyspace).map(|(text, _)| row("time", text)));
             rows.push(("epoch".into(), Reply::int(keyspace.epoch)));
             rows.push(("partitions".into(), Reply::int(keyspace.partitions.len())));
             let each = |it: &Partition| row(&it.name, self.summary(it));
@@ -53,6 +54,15 @@ impl Node {
             ));
         }
         Reply::Map(rows.into_iter().map(|(key, value)| (Reply::bulk(key), value)).collect())
+    }
+
+    /// For people: how far the time of a keyspace's partitions here is ahead at most; and whether it has leapt.
+    pub(super) fn furthest_ahead(&self, now: Now, keyspace: &Keyspace) -> Option<(String, bool)> {
+        let here =
+            keyspace.partitions.iter().filter_map(|it| Some((it, self.groups.get(&it.group)?)));
+        let (partition, group) = here.max_by_key(|(_, group)| group.machine.time())?;
+        let text = format!("{} is {}", partition.name, group.machine.ahead_of(now)?);
+        Some((text, group.machine.has_leapt(now)))
     }
 
     /// Why the zone of its leaders has no effect, on one partition or on any.

@@ -248,6 +248,17 @@ impl Shortened {
 }
 
 impl Node {
+    /// For how long a connection has waited, through all stages of its command.
+    pub(super) fn took(&self, now: Now, id: ConnId, busy: &Busy) -> Duration {
+        let usual = self.config.request_timeout;
+        let whole = self.gateway.conns.get(&id).and_then(|conn| conn.timeout).unwrap_or(usual);
+        // The deadline has been the same since the command was taken first, however often it was taken anew.
+        let took = (now.mono + whole).since(busy.deadline);
+        // But for `lose_patience`.
+        let has_ended = self.gateway.conns.get(&id).is_some_and(|conn| conn.ended);
+        if has_ended { now.mono.since(busy.since) } else { took }
+    }
+
     /// What a connection waited for is there, or its time is over: how long that took.
     pub(super) fn time(&mut self, now: Now, id: ConnId, busy: &Busy) {
         let asked = matches!(
@@ -259,13 +270,7 @@ impl Node {
                 | What::Spread(..)
                 | What::Watch
         );
-        let usual = self.config.request_timeout;
-        let whole = self.gateway.conns.get(&id).and_then(|conn| conn.timeout).unwrap_or(usual);
-        // The deadline has been the same since the command was taken first, however often it was taken anew.
-        let took = (now.mono + whole).since(busy.deadline);
-        // But for `lose_patience`.
-        let has_ended = self.gateway.conns.get(&id).is_some_and(|conn| conn.ended);
-        let took = if has_ended { now.mono.since(busy.since) } else { took };
+        let took = self.took(now, id, busy);
         let slow = &self.gateway.slow;
         if asked && (slow.logs(took) || slow.samples(took)) {
             self.note_slow(now, id, took, busy.ended().map(|(args, _)| args));

@@ -3,6 +3,8 @@
 //! keys are.
 
 use super::{Busy, What};
+use crate::api::ConnId;
+use crate::state::Node;
 use alloc::collections::BTreeMap;
 use core::fmt::Write;
 use data::Spec;
@@ -134,17 +136,9 @@ impl Stats {
         }
     }
 
-    /// What a connection waited for has come.
+    /// Batches were answered.
     pub(super) fn completed(&mut self, busy: &Busy, took: Duration) {
-        let mut replies: &[Reply] = &[];
-        if let What::Batch(_) | What::Relay { .. } = busy.what {
-            replies = busy.parts.first().map_or(&[], |part| &part.replies);
-        } else if !matches!(
-            busy.what,
-            What::Dealt | What::Exec { .. } | What::Spread(..) | What::Watch
-        ) {
-            return; // It goes on.
-        }
+        let replies: &[Reply] = busy.parts.first().map_or(&[], |part| &part.replies);
         // Most pipelines ask the same again and again, and hear no error.
         if let What::Batch(Some(spec)) = busy.what
             && spec.subs.is_empty()
@@ -204,5 +198,21 @@ impl Stats {
         for (code, count) in &self.errors {
             let _ = write!(text, "errorstat_{code}:count={count}\r\n");
         }
+    }
+}
+
+impl Node {
+    /// Counts a command that has waited, by the reply that its connection was given just now.
+    pub(super) fn count_reply(&mut self, id: ConnId, args: &Args, took: Duration) {
+        let reply = self.conn(id).erred.take().map(Reply::err);
+        if let Some(spec) = data::lookup(args.name()) {
+            self.gateway.stats.answered(spec, args, took, reply.as_ref());
+        }
+    }
+
+    /// An error in place of what a command was waiting for.
+    pub(super) fn fail(&mut self, id: ConnId, args: &Args, took: Duration, error: &Reply) {
+        self.conn(id).failed(args, error);
+        self.count_reply(id, args, took);
     }
 }

@@ -31,7 +31,7 @@ impl Node {
             return again;
         }
         if node == self.identity.node {
-            group.chosen = true;
+            group.choose();
             return done;
         }
         let planted = self.config.planted;
@@ -69,7 +69,7 @@ impl Node {
             return Err("it is slow, its clock is wrong or it is being stopped");
         }
         if group.raft.shuns(replica) {
-            return Err("its replica is being rebuilt");
+            return Err("its replica is in doubt, or is being rebuilt");
         }
         if !group.raft.is_settled() {
             return Err("members are changing");

@@ -1,5 +1,6 @@
 //! A replica in quarantine declines to lead, and its leader sees only that it has the log. So it tells the nodes of its
 //! group, any of which may lead next: at once, in every interval, and when it is over. It is a hint, which lapses.
+//! One in doubt (`compare::doubt`) says the same.
 
 use super::HOLDS;
 use crate::message::{Content, GroupId};
@@ -12,7 +13,7 @@ impl Node {
     pub(crate) fn tell_fitness(&self, id: GroupId, out: &mut Effects<Node>) {
         let group = self.groups.get(&id).filter(|_| self.level >= crate::level::FITNESS);
         let Some(group) = group else { return };
-        let content = Content::Fitness { group: id, is_fit: !group.is_quarantined() };
+        let content = Content::Fitness { group: id, is_fit: group.is_fit() };
         for (_, node) in group.info.keyspace.members.iter().filter(|it| it.1 != self.identity.node)
         {
             out.send_early(*node, self.packet(content.clone())); // Early: it promises nothing.
@@ -45,7 +46,7 @@ impl Node {
 
     /// An interval is over.
     pub(super) fn renew_fitness(&mut self, now: Now, out: &mut Effects<Node>) {
-        let is_unfit = |id: &&GroupId| self.groups.get(id).is_some_and(|it| it.is_quarantined());
+        let is_unfit = |id: &&GroupId| self.groups.get(id).is_some_and(|it| !it.is_fit());
         self.census.unsettled.iter().filter(is_unfit).for_each(|id| self.tell_fitness(*id, out));
         for ((id, replica), _) in self.leaders.unfit.extract_if(.., |_, until| *until <= now.mono) {
             self.groups.get_mut(&id).into_iter().for_each(|it| it.raft.shun(replica, false));

@@ -107,6 +107,13 @@ enum Header {
         /// All else, as one of the above.
         header: Bytes,
     },
+    /// A keyspace that is sent to another replica.
+    Summed {
+        /// What the entries that follow sum up to.
+        entries: u64,
+        /// All else, as one of the above.
+        header: Bytes,
+    },
 }
 
 wire_enum!(Header, version 1 {
@@ -121,8 +128,19 @@ wire_enum!(Header, version 1 {
     70 => Shared { shared, header },
     71 => Imported { imports, header },
     72 => Damaged { replicas, header },
+    73 => Summed { entries, header },
     31 => Moved { applied, time, sessions, fences, removals, loading, moved },
 });
+
+impl Header {
+    /// What a first chunk says of the state itself.
+    fn without_sum(first: &[u8]) -> Result<Header, WireError> {
+        match Header::decode(&mut Reader::new(first))? {
+            Header::Summed { header, .. } => wire::decode_all(&header),
+            header => Ok(header),
+        }
+    }
+}
 
 impl Machine {
     /// Freezes a consistent view and answers the snapshot's first chunk.
@@ -211,7 +229,7 @@ impl Machine {
     /// A state from a snapshot's first chunk, to be completed by [`Machine::load`]. `db` is empty.
     pub fn stage(first: &[u8], db: Db, planted: Planted) -> Result<Machine, WireError> {
         let (mut waiters, mut shared) = (Waiters::default(), Shared::default());
-        let (damaged, header) = match Header::decode(&mut Reader::new(first))? {
+        let (damaged, header) = match Header::without_sum(first)? {
             Header::Damaged { replicas, header } => (replicas, wire::decode_all(&header)?),
             header => (Vec::new(), header),
         };
@@ -234,7 +252,8 @@ impl Machine {
             Header::Awaited { .. }
             | Header::Shared { .. }
             | Header::Imported { .. }
-            | Header::Damaged { .. } => {
+            | Header::Damaged { .. }
+            | Header::Summed { .. } => {
                 return Err(WireError::Invalid("header within a header"));
             }
             Header::Catalog { applied, time, sessions, mut catalog } => {
@@ -276,6 +295,19 @@ impl Machine {
             }
         }
         Ok(Machine { applied, time, sessions, state, published: Vec::new(), planted })
+    }
+
+    /// A first chunk that also says what the `entries` sum up to.
+    pub(crate) fn promise(first: Vec<u8>, entries: u64) -> Vec<u8> {
+        wire::encode(&Header::Summed { entries, header: first.into() })
+    }
+
+    /// What it says of that.
+    pub(crate) fn promised(first: &[u8]) -> Option<u64> {
+        match Header::decode(&mut Reader::new(first)) {
+            Ok(Header::Summed { entries, .. }) => Some(entries),
+            _ => None,
+        }
     }
 
     /// Adds a later chunk of the same snapshot.

@@ -12,10 +12,15 @@ fn lead(time: WallClock, wall: WallClock) -> Duration {
 }
 
 impl Machine {
+    /// Whether its time is so far ahead that it is not about to catch up.
+    pub(crate) fn has_leapt(&self, now: Now) -> bool {
+        lead(self.time, now.wall) > LEAP
+    }
+
     /// For people: how far its time is ahead, if a right clock cannot have stamped it.
     pub(crate) fn ahead_of(&self, now: Now) -> Option<String> {
         let ahead = lead(self.time, now.wall);
-        let remedy = if ahead > LEAP { " (KEYSPACE REWIND)" } else { "" };
+        let remedy = if self.has_leapt(now) { " (KEYSPACE REWIND)" } else { "" };
         (ahead > now.wall_error.saturating_mul(2).max(Duration::from_secs(1)))
             .then(|| format!("{} s ahead: it stands still{remedy}", ahead.as_secs()))
     }

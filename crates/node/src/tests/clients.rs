@@ -44,6 +44,29 @@ fn commands_and_errors_are_counted() {
     assert!(!reset.contains("errorstat_"), "{reset}");
 }
 
+/// Whatever a command has waited for, and whoever made its error.
+#[test]
+fn every_error_that_a_client_hears_is_counted_once() {
+    let mut trio = Trio::after(&["KEYSPACE CREATE k PARTITIONS 4", "CONFIG RESETSTAT"]);
+    let mut heard = trio.run(0, 1, &["KEYSPACE CREATE k", "KEYSPACE DROP l", "KEYSPACE CREATE l"]);
+    trio.cut = Some(NodeId(1));
+    let late =
+        ["SET a 1", "SET b 1", "MGET k:1 k:2 k:3", "GET k:1", "GET k:2", "WATCH a", "DBSIZE"];
+    heard += &trio.run(0, 1, &["ATOLL WITH DEADLINE 50"]);
+    for lines in [&late[..], &["MULTI", "INCR a", "EXEC"], &["KEYSPACE CREATE m"]] {
+        heard += &format!(" {}", trio.run(0, 1, lines));
+    }
+    let info = trio.run(0, 1, &["INFO all"]);
+    let times = |code| heard.matches(&format!("-{code} ")).count();
+    let late = times("CLUSTERDOWN") + times("UNKNOWN");
+    assert_eq!((times("ERR"), late), (2, 9), "{heard}");
+    assert!(info.contains("total_error_replies:11 "), "{info}");
+    assert!(info.contains(&format!("CLUSTERDOWN:count={} ", times("CLUSTERDOWN"))), "{info}");
+    for calls in ["set:calls=2,", "mget:calls=1,", "exec:calls=1,", "keyspace:calls=4,"] {
+        assert!(info.contains(&format!("cmdstat_{calls}")), "{calls} {info}");
+    }
+}
+
 #[test]
 fn who_monitors_sees_what_passes() {
     let mut trio = Trio::new();

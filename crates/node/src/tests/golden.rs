@@ -360,6 +360,9 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("shortage", Content::Shortage(crate::Shortage::Growth)),
         ("capacity", Content::Capacity(300)),
         ("fitness", Content::Fitness { group: 3, is_fit: false }),
+        ("agreed", Content::Agreed { group: 3, index: 4, sum: 300 }),
+        ("miscopied", Content::Miscopied { group: 3, index: 4, by: 300 }),
+        ("unsealed", Content::Unsealed { group: 3, index: 4 }),
     ]
 }
 
@@ -472,6 +475,7 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
         ("awaited", after(keyspace(), waits().swap_remove(0).1)),
         ("damaged", after(catalog(), damaged())),
         ("imported", after(Machine::catalog(imported, Planted::NONE), Operation::Tick)),
+        ("summed", Machine::promise(after(keyspace(), Operation::Tick), 300)),
     ]
 }
 
@@ -503,6 +507,7 @@ fn golden() {
     for (name, bytes) in heads() {
         let db = data::Db::default();
         let again = Machine::stage(&bytes, db, Planted::NONE).expect("it is ours").freeze();
+        let again = Machine::promised(&bytes).into_iter().fold(again, Machine::promise);
         assert_eq!(again, bytes, "head {name}");
         now += &format!("head {name}: {}\n", digits(&bytes));
     }

@@ -358,3 +358,34 @@ fn a_command_that_has_waited_for_news_has_its_whole_time() {
     cluster.pass(3_000);
     assert_eq!(cluster.heard[0], "$1\r\n1\r\n");
 }
+
+/// The keys of the other partition, which had an hour to live, were gone with the merge.
+#[test]
+fn a_partition_whose_time_has_leapt_is_merged_only_when_that_is_set_back() {
+    for merge_bytes in [0, 1 << 20] {
+        let sizes = crate::Sizes { merge_bytes, ..Default::default() };
+        let mut cluster = Cluster::new(3, config);
+        cluster.does("KEYSPACE CREATE r PARTITIONS 2 PARTITION BY range AT m");
+        for (ahead, line) in [(86_400_000, "SET r:a 1"), (0, "SET r:z 1 EX 3600")] {
+            (0..3).for_each(|n| cluster.crash(n));
+            cluster.ahead = ahead;
+            if ahead == 0 {
+                cluster.configure = Box::new(move |n| Config { sizes, ..config(n) });
+            }
+            (0..3).for_each(|n| cluster.start(n));
+            cluster.pass(3_000);
+            cluster.does(line);
+        }
+        cluster.pass(10_000);
+        assert!(cluster.says("KEYSPACE SHOW r").contains("r/0 is 86"));
+        assert!(cluster.says("KEYSPACE MERGE r AT m").contains("keys would expire early"));
+        cluster.does("KEYSPACE REWIND r");
+        cluster.pass(200); // Until the replica that is asked has applied it.
+        if merge_bytes == 0 {
+            cluster.does("KEYSPACE MERGE r AT m");
+        }
+        cluster.pass(10_000);
+        assert_eq!(cluster.core(0).catalog().get("r").unwrap().partitions.len(), 1);
+        assert_eq!(cluster.says("EXISTS r:z"), ":1");
+    }
+}

@@ -203,7 +203,9 @@ fn where_no_snapshot_fits_none_is_begun_and_a_flush_makes_room() {
     disks.look(600);
     (0..3).for_each(|n| disks.leave(n, RESERVE / 3));
     disks.look(600);
-    assert!(disks.says("DEL k:0").ends_with("flush or drop a keyspace, or add space"));
+    for line in ["DEL k:0", "SET k:0 x"] {
+        assert!(disks.says(line).ends_with("flush or drop a keyspace, or add space"), "{line}");
+    }
     assert_eq!(disks.says("STRLEN k:0"), ":16384");
     assert_eq!(disks.says("FLUSHALL"), "+OK");
     disks.look(600);

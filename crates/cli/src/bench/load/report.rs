@@ -139,9 +139,12 @@ fn nothing(kind: &KindOf) -> String {
 pub(crate) fn text(run: &Run) -> String {
     let mut text = format!("{}\n\n{:.0} operations a second", settings(run), run.throughput());
     let errors = run.errors().sum();
-    let _ = match errors {
-        0 => writeln!(text, ", no errors\n"),
-        errors => writeln!(text, "; {errors} operations failed\n"),
+    let _ = match (errors, run.late.dropped + run.late.left_at_the_end) {
+        (0, 0) => writeln!(text, ", no errors\n"),
+        (errors, 0) => writeln!(text, "; {errors} operations failed\n"),
+        (errors, unsent) => {
+            writeln!(text, "; {errors} operations failed, {unsent} were never sent\n")
+        }
     };
     text.push_str(&table(&columns(), &rows(run)));
     text.push('\n');

@@ -136,7 +136,8 @@ fn a_run_that_is_refused_leaves_the_backup_as_it_was() {
     write(&first, 20);
     write(&other, 1);
     assert!(backup(&first, 1, &dir).0);
-    let before = files();
+    let mut before = files();
+    before.insert(dir.join("_UNFINISHED"), Some(Vec::new()));
     let (done, said) = backup(&other, 1, &dir);
     assert!(!done && said.contains("take another folder"), "{said}");
     assert_eq!(files(), before);
@@ -280,6 +281,56 @@ fn all_keyspaces_come_back_as_they_were_last() {
     std::fs::remove_dir_all(dir.join("parted/0001")).expect("there");
     let (done, said) = atoll(&["backup", "verify", path]);
     assert!(!done && said.contains("has 2 partitions, the backup 1"), "{said}");
+}
+
+#[test]
+fn who_reads_a_folder_is_told_that_its_last_run_has_failed() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let (addr, path) = (cluster.client_address(1).to_string(), dir.to_str().expect("a path"));
+    let succeeds = |addr| atoll(&["backup", "--addr", addr, "--keyspace", "default", path]).0;
+    let warns = |(done, said): (bool, String)| {
+        assert!(done, "{said}");
+        said.contains("the last run has failed")
+    };
+    assert!(!succeeds("127.0.0.1:1") && !dir.exists());
+    assert!(succeeds(&addr) && !warns(atoll(&["backup", "verify", path])));
+    assert!(!succeeds("127.0.0.1:1") && warns(atoll(&["backup", "verify", path])));
+    assert!(warns(restore(&Cluster::start(""), 1, &dir, &[])));
+    assert!(succeeds(&addr) && !warns(atoll(&["backup", "verify", path])));
+}
+
+/// The first run finds no command in the log to know it by.
+#[test]
+fn a_mistake_soon_after_the_first_backup_is_found_and_undone() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let (mut client, path) = (cluster.client(1), dir.to_str().expect("a path"));
+    let mut say = |line: &str| while client.text(line) != "OK" {};
+    say("KEYSPACE CREATE account");
+    assert!(backup(&cluster, 1, &dir).0);
+    ["SET account:1 secret", "SET account:2 x PX 1", "FLUSHALL"].into_iter().for_each(&mut say);
+    assert!(backup(&cluster, 1, &dir).0);
+    let (_, listed) = atoll(&["backup", "log", path]);
+    assert!(listed.contains("Z SET account:1\n") && !listed.contains("secret"), "{listed}");
+    let line = listed.lines().find(|it| it.ends_with("SET account:2")).expect("it is listed");
+    say("KEYSPACE DROP account");
+    let (done, said) = restore(&cluster, 1, &dir, &["--at", line.split(' ').nth(1).expect("one")]);
+    assert!(done && said.contains("1 of them have expired"), "{said}");
+    assert_eq!(client.text("GET account:1"), "secret");
+}
+
+/// Nor does it show that the log is another's.
+#[test]
+fn a_keyspace_of_the_same_name_is_not_added_to_an_empty_one() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let mut client = cluster.client(1);
+    let mut say = |line: &str| while client.text(line) != "OK" {};
+    say("KEYSPACE CREATE account");
+    assert!(backup(&cluster, 1, &dir).0);
+    ["KEYSPACE DROP account", "KEYSPACE CREATE account", "SET account:1 x"]
+        .into_iter()
+        .for_each(&mut say);
+    let (done, said) = backup(&cluster, 1, &dir);
+    assert!(!done && said.contains("of an earlier account"), "{said}");
 }
 
 #[test]

@@ -1,0 +1,158 @@
+//! What is wrong must not spread: a copy of a state would be its second vote, and the sound replica be overwritten.
+//!
+//! A copy comes with the sum that its sender has kept of the entries. The receiver makes its own of those that arrive
+//! (Saltzer, Reed and Clark: from the write to the last replica). If the two differ it takes nothing, and the sender's
+//! sum becomes that of what it really holds, as after a scan.
+//!
+//! A replica whose sum was made anew is in doubt until a majority has the same. It is given no lead and hands over the
+//! one that it has. Where two others could outvote it, it gives its state to nobody, unless an operator chooses it.
+//! Nor does a leader that differs from the only other judge fill the replica that would decide between them.
+
+use crate::api::Event;
+use crate::group::Group;
+use crate::level::COPIES;
+use crate::machine::Machine;
+use crate::message::{Content, GroupId};
+use crate::state::Node;
+use protocol::Effects;
+use stdx::{Mutant, NodeId, Now};
+
+impl Node {
+    /// The entries of the replica here were not what its sum said, which is now theirs.
+    pub(super) fn revised(&mut self, id: GroupId, out: &mut Effects<Node>) {
+        let planted = self.config.planted;
+        let group = self.groups.get_mut(&id).expect("its sum was made anew");
+        Node::event(out, Event::SumWrong { keyspace: group.info.keyspace.name.clone() });
+        group.compared.lent = None;
+        if planted.is(Mutant::KeepNewSum) {
+            return;
+        }
+        group.compared.is_revised = true;
+        self.census.unsettled.insert(id);
+        let has_company = group.full_nodes().count() > 1;
+        if has_company && self.level >= COPIES && !planted.is(Mutant::SpreadInDoubt) {
+            (group.compared.doubt, group.chosen) = (Some(group.machine.applied()), false);
+            self.tell_fitness(id, out);
+        }
+    }
+
+    /// As the leader: a majority has the sum of `node`, which may be waiting for that.
+    pub(super) fn tell_agreed(
+        &mut self,
+        id: GroupId,
+        node: NodeId,
+        (index, sum): (u64, u64),
+        out: &mut Effects<Node>,
+    ) {
+        let Some(group) = self.groups.get(&id).filter(|_| self.level >= COPIES) else { return };
+        if node == self.identity.node {
+            self.agreed(id, (index, sum), out);
+        } else if group.info.keyspace.replica_on(node).is_some_and(|it| group.raft.shuns(it)) {
+            // Early: it says what a majority of replicas has computed.
+            out.send_early(node, self.packet(Content::Agreed { group: id, index, sum }));
+        }
+    }
+
+    /// A majority has this replica's `sum` at `index`.
+    pub(crate) fn agreed(
+        &mut self,
+        id: GroupId,
+        (index, sum): (u64, u64),
+        out: &mut Effects<Node>,
+    ) {
+        let Some(group) = self.groups.get_mut(&id) else { return };
+        let machine = &group.machine;
+        let is_of_new_sum =
+            |since: &mut u64| index > *since || (index, sum) == (machine.applied(), machine.sum());
+        if group.compared.doubt.take_if(is_of_new_sum).is_some() {
+            self.tell_fitness(id, out);
+        }
+    }
+
+    /// Whether a snapshot for the replica `to` would only bring the leader's state a second vote. Not so against a
+    /// rival that is gone, or that does not trust itself.
+    pub(crate) fn would_break_tie(&self, now: Now, id: GroupId, to: NodeId) -> bool {
+        let group = &self.groups[&id];
+        let rival = group
+            .compared
+            .rival
+            .filter(|it| !group.compared.is_backed && self.can_judge(now, id, *it));
+        let rival = rival.and_then(|node| group.info.keyspace.replica_on(node));
+        let votes = |replica| group.raft.configuration().votes(replica);
+        rival.is_some_and(|it| it != to && votes(it) && !group.raft.shuns(it))
+            && !self.config.planted.is(Mutant::SpreadInDoubt)
+    }
+
+    /// The state is about to be copied: what its entries are to sum up to. Nothing is promised of one in doubt, which
+    /// is given only for want of a better.
+    pub(crate) fn lend(&mut self, id: GroupId) -> Option<u64> {
+        let group = self.groups.get_mut(&id).expect("it is being frozen");
+        let is_sure = group.compared.doubt.is_none() && self.level >= COPIES;
+        let keys = group.machine.keys().filter(|_| is_sure)?;
+        group.compared.lent = Some(group.machine.applied());
+        Some(keys.db.true_sum()).filter(|_| !self.config.planted.is(Mutant::TrustCopies))
+    }
+
+    /// A whole `copy` has come from the leader: whether it is not what was `promised`. Then the leader is told.
+    pub(crate) fn is_miscopied(
+        &self,
+        id: GroupId,
+        (copy, promised): (&Machine, Option<u64>),
+        out: &mut Effects<Node>,
+    ) -> bool {
+        let by = promised.zip(copy.keys()).map(|(sum, keys)| keys.db.true_sum().wrapping_sub(sum));
+        let Some(by) = by.filter(|by| *by != 0) else { return false };
+        let group = &self.groups[&id];
+        if let Some(peer) = group.leader_node() {
+            let keyspace = group.info.keyspace.name.clone();
+            let reason = "the entries of a state are not what the sender's sum says".into();
+            Node::event(out, Event::MessageDamaged { peer, keyspace, reason });
+            // Early: it speaks of committed state.
+            let content = Content::Miscopied { group: id, index: copy.applied(), by };
+            out.send_early(peer, self.packet(content));
+        }
+        true
+    }
+
+    /// The entries that were given away at `index` sum up to so much more than was promised.
+    pub(crate) fn miscopied(
+        &mut self,
+        id: GroupId,
+        (index, by): (u64, u64),
+        out: &mut Effects<Node>,
+    ) {
+        let group = self.groups.get_mut(&id).filter(|it| it.compared.lent == Some(index));
+        let Some(keys) = group.and_then(|it| it.machine.keys_mut()) else { return };
+        keys.db.revise_sum(by);
+        self.revised(id, out);
+    }
+}
+
+impl Group {
+    /// As the leader `me`: a sum has come.
+    pub(super) fn look_for_rival(&mut self, me: NodeId, judges: &[NodeId]) {
+        let sums = &self.compared.sums;
+        let Some(own) = sums.get(&me) else { return };
+        let mut others = judges.iter().filter(|it| **it != me && sums.contains_key(it));
+        let has_ally = others.clone().any(|it| sums[it] == *own);
+        let Some(other) = others.next() else { return };
+        self.compared.rival = (!has_ally).then_some(*other);
+        self.compared.is_backed &= !has_ally;
+    }
+
+    /// An operator wants this replica to lead, whatever is known against it by now.
+    pub(crate) fn choose(&mut self) {
+        (self.chosen, self.compared.is_backed) = (true, self.compared.rival.is_some());
+    }
+
+    /// Whether another had better lead.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.compared.doubt.is_some() && !self.chosen
+    }
+
+    /// Whether its state is for nobody yet.
+    pub(crate) fn withholds(&self) -> bool {
+        let voters = || self.raft.voters().iter().filter(|it| !self.raft.is_witness(*it)).count();
+        self.is_in_doubt() && voters() > 2
+    }
+}
