@@ -22,6 +22,11 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "the disk of {{ $labels.instance }} is short of room" }
+      - alert: AtollReplicasDisagree
+        expr: max by (job, keyspace) (atoll_disputed) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "replicas of {{ $labels.keyspace }} differ, and the one that serves may be wrong" }
       - alert: AtollNodeDown
         expr: up{job=~"atoll.*"} == 0
         for: 2m
@@ -63,10 +68,10 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is near its ceiling, above which writes that add are refused" }
       - alert: AtollReplicaUnsound
-        expr: atoll_damaged + atoll_quarantined > 0
+        expr: atoll_damaged + atoll_quarantined + atoll_in_doubt > 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.keyspace }} is damaged or has diverged on {{ $labels.instance }}" }
+        annotations: { summary: "{{ $labels.keyspace }} is damaged, in doubt or has diverged on {{ $labels.instance }}" }
       - alert: AtollLogRots
         expr: increase(atoll_log_flaws_total[1h]) > 0 or atoll_log_flawed == 1
         for: 0m

@@ -61,6 +61,8 @@ pub(crate) struct Census {
     pub(crate) staging: BTreeSet<GroupId>,
     /// Groups whose replicas were not all seen to be equal since something changed.
     pub(crate) unsettled: BTreeSet<GroupId>,
+    /// Until the first step: groups whose snapshots were not what their sums said.
+    pub(crate) miscopied: Vec<GroupId>,
     /// Groups that have not caught up since the node started (`readiness`).
     pub(crate) behind: BTreeMap<GroupId, Option<crate::readiness::Goal>>,
     /// Groups led here whose entries have left keys over that are due (`expiry`).

@@ -310,6 +310,8 @@ impl Group {
             snapshots: self.snapshots,
             spooled: self.spool.as_ref().map_or(0, |spool| spool.bytes()),
             quarantined: self.is_quarantined(),
+            in_doubt: !self.is_fit() && !self.is_quarantined(),
+            disputed: self.is_disputed(),
             stalled: self.raft.is_stalled(now.mono),
             behind,
             damaged: None,

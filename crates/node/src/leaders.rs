@@ -59,6 +59,8 @@ const TOLD: usize = 8;
 /// In intervals: what was heard of a peer holds so long, and a group that would not go is left alone.
 const HOLDS: u32 = 4;
 const LEFT_ALONE: u32 = 10;
+/// In intervals: a sync that takes longer hangs.
+const STUCK: u32 = 2;
 /// A node is passed over for 2 to this power of intervals at most.
 const MOST_MISSES: u32 = 9;
 /// In chunks: a table on disk takes a second or two to apply so much.
@@ -183,6 +185,13 @@ impl Node {
         self.config.election.1 * 2
     }
 
+    /// Whether a node's disk hangs, or a peer says that it is as late for another reason.
+    pub(crate) fn is_stuck(&self, node: NodeId) -> bool {
+        let said = self.leaders.peers.get(&node).map(|(_, peer)| peer.delay);
+        said.is_some_and(|delay| delay > self.leaders_interval() * STUCK)
+            || node == self.identity.node && self.leaders.is_stuck
+    }
+
     /// Whether a group has had its leader for less than the longest election timeout.
     fn is_new_leader(&self, now: Now, group: &Group) -> bool {
         now.mono.since(group.led_since) < self.config.election.1
@@ -298,7 +307,7 @@ impl Node {
             .leaders
             .pulse
             .sent
-            .is_some_and(|at| now.mono.since(at) > 2 * self.leaders_interval());
+            .is_some_and(|at| now.mono.since(at) > self.leaders_interval() * STUCK);
         if core::mem::replace(&mut self.leaders.is_stuck, is_stuck) != is_stuck {
             Node::event(out, crate::Event::Disk { hangs: is_stuck });
         }

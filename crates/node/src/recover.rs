@@ -227,6 +227,7 @@ impl Node {
         self.timers.set(Timer::Raft(id), raft.deadline());
         let new = Group::new(found.info, raft, machine, found.kept);
         self.hold(id, Group { staging, redone, tables: found.tables, ..new });
+        self.census.miscopied.extend(found.is_miscopied.then_some(id));
     }
 
     fn first_machine(&mut self, info: &Replica) -> Machine {

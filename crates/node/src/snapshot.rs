@@ -193,7 +193,8 @@ impl Node {
 
     fn freeze(&mut self, id: GroupId, purpose: Purpose) {
         let chunk_bytes = self.config.chunk_bytes;
-        let entries = if matches!(purpose, Purpose::Write { .. }) { None } else { self.lend(id) };
+        let is_own = matches!(purpose, Purpose::Write { .. });
+        let entries = if is_own { self.sum_for_start(id) } else { self.lend(id) };
         let plain = matches!(purpose, Purpose::Backup { .. });
         let group = self.groups.get_mut(&id).expect("frozen groups exist");
         assert!(group.view.is_none(), "two views of one group");

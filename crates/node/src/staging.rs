@@ -29,7 +29,7 @@ pub(crate) struct Loading {
     pub(crate) index: u64,
     pub(crate) machine: Machine,
     /// What its entries are to sum up to, if that is said.
-    promised: Option<u64>,
+    pub(crate) promised: Option<u64>,
     chunks: Chunks,
 }
 

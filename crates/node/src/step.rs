@@ -32,6 +32,9 @@ impl Protocol for Node {
         if self.steps == 0 {
             self.vouching.begin(now, &self.config);
             self.expect_news(now);
+            core::mem::take(&mut self.census.miscopied)
+                .into_iter()
+                .for_each(|id| self.revised(id, out));
             self.face_damage(now, out);
         }
         self.steps += 1;

@@ -211,6 +211,10 @@ fn replicas(registry: &mut Registry, replicas: &[ReplicaStatus]) {
     gauge("atoll_keys", "Keys in the keyspace", &|r| Some(r.keys));
     let help = "Whether the replica differs from a majority and is rebuilt";
     gauge("atoll_quarantined", help, &|r| Some(u64::from(r.quarantined)));
+    let help = "Whether its entries were not what its sum said, and no majority has agreed since";
+    gauge("atoll_in_doubt", help, &|r| Some(u64::from(r.in_doubt)));
+    let help = "Whether it leads, replicas differ, and no majority says which is right";
+    gauge("atoll_disputed", help, &|r| Some(u64::from(r.disputed)));
     let help = "Whether the log is damaged and the replica not served";
     gauge("atoll_damaged", help, &|r| Some(u64::from(r.damaged.is_some())));
     let mut counter = |name: &str, help: &str, of: &dyn Fn(&ReplicaStatus) -> u64| {

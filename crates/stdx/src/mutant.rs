@@ -465,6 +465,8 @@ pub enum Mutant {
     SpreadInDoubt,
     /// node: nobody checks that the entries of a state that is copied are what their sum at the sender says.
     TrustCopies,
+    /// node: a snapshot in the own log says no sum, so that a start believes whatever it holds.
+    TrustOwnSnapshot,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

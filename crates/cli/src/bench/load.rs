@@ -71,6 +71,9 @@ pub(crate) fn run(args: &Bench) -> Result<(), Failure> {
         write_whole(path, page::page(&run).as_bytes())?;
     }
     cluster.map_or(Ok(()), Cluster::stop)?;
+    if run.broken_off {
+        return Err(report::FORSAKEN.into());
+    }
     if run.succeeded() == 0 { Err("no operation has succeeded".into()) } else { Ok(()) }
 }
 
@@ -84,6 +87,9 @@ fn measured(plan: &Plan, names: &[String]) -> Result<Run, Failure> {
         let counted =
             threads::load(plan, &addresses, |number, second| progress.second(number, second))?;
         progress.end();
+        if counted.is_broken_off {
+            return Err(report::FORSAKEN.into());
+        }
         let errors: u64 = counted.tally.kinds.values().map(|kind| kind.errors.sum()).sum();
         if errors > 0 {
             let first = counted.tally.texts.values().next().map_or("", String::as_str);

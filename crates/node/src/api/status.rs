@@ -95,6 +95,10 @@ pub struct ReplicaStatus {
     pub spooled: u64,
     /// Whether it differs from what a majority holds, and is being rebuilt.
     pub quarantined: bool,
+    /// Whether its entries were not what its sum said, and no majority has agreed with it since.
+    pub in_doubt: bool,
+    /// Whether it leads, replicas differ, and no majority says which is right.
+    pub disputed: bool,
     /// Whether its group takes no writes, because too many disks do not sync.
     pub stalled: bool,
     /// Whether it has yet to catch up since its node started.

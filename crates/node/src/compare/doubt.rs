@@ -7,6 +7,8 @@
 //! A replica whose sum was made anew is in doubt until a majority has the same. It is given no lead and hands over the
 //! one that it has. Where two others could outvote it, it gives its state to nobody, unless an operator chooses it.
 //! Nor does a leader that differs from the only other judge fill the replica that would decide between them.
+//!
+//! A node's own snapshots are copies too, for its next life: a start makes the sum anew, and would make it fit anything.
 
 use crate::api::Event;
 use crate::group::Group;
@@ -19,7 +21,7 @@ use stdx::{Mutant, NodeId, Now};
 
 impl Node {
     /// The entries of the replica here were not what its sum said, which is now theirs.
-    pub(super) fn revised(&mut self, id: GroupId, out: &mut Effects<Node>) {
+    pub(crate) fn revised(&mut self, id: GroupId, out: &mut Effects<Node>) {
         let planted = self.config.planted;
         let group = self.groups.get_mut(&id).expect("its sum was made anew");
         Node::event(out, Event::SumWrong { keyspace: group.info.keyspace.name.clone() });
@@ -65,6 +67,8 @@ impl Node {
         let is_of_new_sum =
             |since: &mut u64| index > *since || (index, sum) == (machine.applied(), machine.sum());
         if group.compared.doubt.take_if(is_of_new_sum).is_some() {
+            group.compared.is_unsaved = true; // Its snapshot may bring the doubt back.
+            self.census.unsettled.insert(id);
             self.tell_fitness(id, out);
         }
     }
@@ -93,6 +97,14 @@ impl Node {
         Some(keys.db.true_sum()).filter(|_| !self.config.planted.is(Mutant::TrustCopies))
     }
 
+    /// What the entries of a snapshot in the own log are to sum up to. In doubt, what they do not: so will the start be.
+    pub(crate) fn sum_for_start(&self, id: GroupId) -> Option<u64> {
+        let group = &self.groups[&id];
+        let is_said = self.level >= COPIES && !self.config.planted.is(Mutant::TrustOwnSnapshot);
+        let sum = group.machine.keys().filter(|_| is_said)?.db.true_sum();
+        Some(if group.compared.doubt.is_some() { !sum } else { sum })
+    }
+
     /// A whole `copy` has come from the leader: whether it is not what was `promised`. Then the leader is told.
     pub(crate) fn is_miscopied(
         &self,
@@ -100,8 +112,7 @@ impl Node {
         (copy, promised): (&Machine, Option<u64>),
         out: &mut Effects<Node>,
     ) -> bool {
-        let by = promised.zip(copy.keys()).map(|(sum, keys)| keys.db.true_sum().wrapping_sub(sum));
-        let Some(by) = by.filter(|by| *by != 0) else { return false };
+        let Some(by) = copy.excess(promised) else { return false };
         let group = &self.groups[&id];
         if let Some(peer) = group.leader_node() {
             let keyspace = group.info.keyspace.name.clone();
@@ -128,7 +139,19 @@ impl Node {
     }
 }
 
+impl Machine {
+    /// By how much its entries sum up to more than was `promised`, if at all.
+    pub(crate) fn excess(&self, promised: Option<u64>) -> Option<u64> {
+        Some(self.keys()?.db.true_sum().wrapping_sub(promised?)).filter(|by| *by != 0)
+    }
+}
+
 impl Group {
+    /// Whether it leads, and has found that replicas differ and that no majority says how.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.raft.is_leading() && (self.compared.is_disputed || self.compared.rival.is_some())
+    }
+
     /// As the leader `me`: a sum has come.
     pub(super) fn look_for_rival(&mut self, me: NodeId, judges: &[NodeId]) {
         let sums = &self.compared.sums;

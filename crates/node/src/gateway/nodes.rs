@@ -252,6 +252,10 @@ impl Node {
             Standing::Leaving { .. } => "lost",
             Standing::Member if heard && self.has_wrong_clock(now, node) => "wrong clock",
             Standing::Member if self.is_doubted(node) => "suspect",
+            Standing::Member if heard && self.is_stuck(node) => "stuck",
+            Standing::Member if heard && self.disks.of(node) != crate::Shortage::Nothing => {
+                "disk short"
+            }
             Standing::Member if heard => "up",
             Standing::Member => "silent",
         };

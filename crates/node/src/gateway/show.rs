@@ -6,6 +6,8 @@ use placement::Slice;
 use stdx::{NodeId, Now};
 use wire::resp::Reply;
 
+const DISPUTED: &str = "replicas differ and no majority agrees: ATOLL REBUILD the wrong one";
+
 type Rows = Vec<(String, Reply)>;
 
 fn row(name: &str, value: impl AsRef<[u8]>) -> (String, Reply) {
@@ -144,6 +146,7 @@ impl Node {
             rows.push(("term".into(), Reply::int(group.raft.term())));
             rows.push(("applied".into(), Reply::int(group.machine.applied())));
             rows.extend(group.machine.ahead_of(now).map(|text| row("time", text)));
+            rows.extend(group.is_disputed().then(|| row("disputed", DISPUTED)));
             rows.push(match group.hears_leader(now) {
                 true => row("heard", "its leader"),
                 false => row("heard", format!("{heard} of {of}, needs {needs}")),
@@ -165,8 +168,10 @@ impl Node {
         let witness =
             self.witness(partition).map_or(String::new(), |it| format!(" (witness {it})"));
         let damaged = damaged(partition).map_or(String::new(), |it| format!(" (damaged {it})"));
+        let here = self.groups.get(&partition.group);
+        let disputed = if here.is_some_and(|it| it.is_disputed()) { " (disputed)" } else { "" };
         format!(
-            "on {}{witness}{damaged}, led by {leader}{moving}",
+            "on {}{witness}{damaged}{disputed}, led by {leader}{moving}",
             listed(partition.serving(), " ")
         )
     }

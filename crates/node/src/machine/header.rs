@@ -107,7 +107,7 @@ enum Header {
         /// All else, as one of the above.
         header: Bytes,
     },
-    /// A keyspace that is sent to another replica.
+    /// A keyspace with its sum.
     Summed {
         /// What the entries that follow sum up to.
         entries: u64,

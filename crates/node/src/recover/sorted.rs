@@ -77,6 +77,8 @@ pub(super) struct Found {
     pub(super) tables: BTreeSet<TableId>,
     pub(super) records: Vec<(Position, raft::Record)>,
     pub(super) machine: Option<Machine>,
+    /// Whether the entries of its snapshot were not what their sum said.
+    pub(super) is_miscopied: bool,
     pub(super) kept: Kept,
     pub(super) staging: Option<Staging>,
     pub(super) damaged: Option<String>,
@@ -269,6 +271,7 @@ impl Found {
             tables,
             records: Vec::new(),
             machine,
+            is_miscopied: false,
             kept,
             staging,
             damaged,
@@ -292,6 +295,7 @@ impl Found {
                 Some(Staging { loading, first, .. })
                     if loading.index == mark.index && loading.whole() =>
                 {
+                    self.is_miscopied = loading.machine.excess(loading.promised).is_some();
                     self.machine = Some(loading.machine);
                     self.kept = Kept::new(first, *logged);
                     // An older mark may have outlived the first chunks of its snapshot, which were released.

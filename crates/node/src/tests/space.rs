@@ -161,6 +161,7 @@ fn a_minority_without_room_stops_no_write_and_a_majority_does_at_every_node() {
         disks.look(2);
         (0..4).for_each(|n| assert!(disks.cluster.says_at(n, "SET k:a 1").starts_with(answer)));
     }
+    assert_eq!(disks.says("NODE LIST").matches("disk short").count(), 2);
     disks.capacity[members[1]] = 100 * MIB;
     assert!(disks.sets(0));
     // The one that is short is needed now.

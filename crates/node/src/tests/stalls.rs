@@ -307,3 +307,16 @@ fn a_quiet_group_is_not_handed_over_while_most_disks_hang() {
     cluster.pass(10_000);
     assert!(cluster.reads_at_once(leader));
 }
+
+#[test]
+fn a_node_whose_disk_hangs_is_not_listed_as_up() {
+    let mut cluster = declared(RAFT, config);
+    let stuck = |cluster: &mut Cluster, n| cluster.timed(n, "NODE LIST").0.matches("stuck").count();
+    cluster.delays[2] = 8_000;
+    cluster.timed(0, "SET k:new 2");
+    cluster.pass(5_000);
+    cluster.delays[2] = 0;
+    assert_eq!([0, 1].map(|n| stuck(&mut cluster, n)), [1, 1]);
+    cluster.pass(10_000);
+    assert_eq!([0, 1, 2].map(|n| stuck(&mut cluster, n)), [0, 0, 0]);
+}

@@ -147,14 +147,13 @@ pub(crate) fn lines(a: &Run, b: &Run) -> Vec<Line> {
         let ratio = ratio(first as f64, second as f64);
         lines.push([format!("latency {name}"), span(first), span(second), ratio, judged]);
     }
-    let errors = |run: &Run| run.errors().sum();
-    lines.push([
-        "failed operations".into(),
-        errors(a).to_string(),
-        errors(b).to_string(),
-        ratio(errors(a) as f64, errors(b) as f64),
-        String::new(),
-    ]);
+    let counts = [
+        ("failed operations", [a, b].map(|run| run.errors().sum())),
+        ("seconds without a success", [a, b].map(|run| run.outage().0 as u64)),
+    ];
+    lines.extend(counts.map(|(name, [a, b])| {
+        [name.into(), a.to_string(), b.to_string(), ratio(a as f64, b as f64), String::new()]
+    }));
     lines
 }
 

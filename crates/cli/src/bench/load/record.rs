@@ -36,6 +36,9 @@ pub(crate) struct Run {
     pub(crate) connections_lost: u64,
     /// The share of its time that the client's busiest thread had a core.
     pub(crate) client_busy: f64,
+    /// Whether it ended before all its requests were made.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) broken_off: bool,
 }
 
 /// All of one kind of operation.
@@ -168,6 +171,7 @@ impl Run {
             },
             connections_lost: counted.lost,
             client_busy: counted.busy,
+            broken_off: counted.is_broken_off,
         }
     }
 
@@ -240,6 +244,12 @@ impl Run {
     /// Over all kinds, from when it was sent.
     pub(crate) fn service(&self) -> Latencies {
         sum(self.kinds.iter().map(|kind| kind.service.as_ref().unwrap_or(&kind.latency)))
+    }
+
+    /// How many whole seconds had no success, in all and at most in a row.
+    pub(crate) fn outage(&self) -> (usize, usize) {
+        let spells = self.whole_seconds().split(|second| second.succeeded > 0).map(<[_]>::len);
+        (spells.clone().sum(), spells.max().unwrap_or(0))
     }
 
     /// The seconds that were counted whole.

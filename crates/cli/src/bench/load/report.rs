@@ -8,6 +8,8 @@ use std::fmt::Write as _;
 /// Of these a report speaks, with their names.
 pub(crate) const QUANTILES: [(&str, f64); 6] =
     [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("p99.99", 0.9999), ("max", 1.0)];
+/// Why a run ends early.
+pub(crate) const FORSAKEN: &str = "no server can be reached any more (--patience)";
 /// Beyond this share of a core the client may be what limits the figures.
 const BUSY: f64 = 0.9;
 
@@ -103,6 +105,13 @@ pub(crate) fn warnings(run: &Run) -> Vec<String> {
             run.texts.get(name).map_or(String::new(), |text| format!("; the first: {text}"));
         notes.push(format!("{name}: {count}, not among the successes{first}"));
     }
+    if let (all @ 1.., longest) = run.outage() {
+        let of = run.whole_seconds().len();
+        notes.push(format!(
+            "nothing succeeded in {all} of {of} seconds, {longest} of them in a row"
+        ));
+    }
+    notes.extend(run.broken_off.then(|| format!("{FORSAKEN}: these figures end there")));
     let late = &run.late;
     if late.longest_wait > 1_000_000 {
         notes.push(format!(

@@ -72,7 +72,7 @@ impl<'a> Sockets<'a> {
         nanos(self.origin.elapsed())
     }
 
-    /// Until the driver is done; `each` is called after every turn.
+    /// Until the driver is done or forsaken; `each` is called after every turn.
     pub(crate) fn run(
         &mut self,
         driver: &mut Driver,
@@ -83,6 +83,9 @@ impl<'a> Sockets<'a> {
         loop {
             let now = self.now();
             if now >= look {
+                if driver.is_forsaken(now) {
+                    return Ok(());
+                }
                 look = now + nanos(RETRY);
                 self.tend(driver, now)?;
             }
@@ -112,9 +115,6 @@ impl<'a> Sockets<'a> {
 
     /// Connects what is down, and gives up what waits too long.
     fn tend(&mut self, driver: &mut Driver, now: u64) -> Result<(), Failure> {
-        if driver.is_forsaken(now) {
-            return Err("no server can be reached any more (--patience)".into());
-        }
         for at in driver.overdue(now) {
             self.close(driver, at, now, "no answer in time");
         }

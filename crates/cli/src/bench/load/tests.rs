@@ -80,3 +80,26 @@ fn nobody_there_is_an_error_that_says_so() {
     let why = measured(&plan(&["--seconds", "1"]), &[free.to_string()]).unwrap_err();
     assert!(why.starts_with(&format!("cannot connect to {free}")), "{why}");
 }
+
+#[test]
+fn what_was_counted_outlasts_the_server() {
+    use std::io::{Read as _, Write as _};
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let names = [listener.local_addr().unwrap().to_string()];
+    let server = std::thread::spawn(move || {
+        // The first only looks whether somebody is there.
+        for mut client in listener.incoming().take(2).flatten() {
+            for _ in 0..10 {
+                if client.read(&mut [0; 1024]).is_ok_and(|read| read > 0) {
+                    client.write_all(b"$1\r\nv\r\n").unwrap();
+                }
+            }
+        }
+    });
+    let words = ["--mix", "get=1", "--clients", "1", "--requests", "99", "--patience", "1"];
+    let run = measured(&plan(&words), &names).unwrap();
+    server.join().unwrap();
+    assert!(run.broken_off && run.succeeded() == 10, "{run:?}");
+    assert!(report::text(&run).contains(report::FORSAKEN));
+    assert_eq!(super::Run::from_json(&run.to_json()).map(|it| it.broken_off), Ok(true));
+}

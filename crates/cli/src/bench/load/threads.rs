@@ -31,6 +31,8 @@ pub(crate) struct Counted {
     pub(crate) lost: u64,
     /// How much of their time the busiest of the client's own threads had a core, from 0 to 1.
     pub(crate) busy: f64,
+    /// Whether it ended early, since no server could be reached.
+    pub(crate) is_broken_off: bool,
 }
 
 /// What one thread does.
@@ -49,6 +51,7 @@ struct End {
     lateness: Lateness,
     lost: u64,
     busy: f64,
+    is_broken_off: bool,
 }
 
 fn nanos(span: Duration) -> u64 {
@@ -168,6 +171,7 @@ fn run(
         counted.lateness.dropped += end.lateness.dropped;
         counted.lateness.left += end.lateness.left;
         counted.lost += end.lost;
+        counted.is_broken_off |= end.is_broken_off;
         counted.busy = counted.busy.max(end.busy);
     }
     counted.length = length.unwrap_or(counted.tally.last).max(1);
@@ -199,6 +203,7 @@ impl Part {
         hand_in(driver.tally.take_seconds(true));
         let (lateness, lost) = (driver.lateness(), driver.lost);
         let busy = watch.elapsed().as_secs_f64() / took.max(1e-9);
-        Ok(End { tally: driver.tally, lateness, lost, busy })
+        let is_broken_off = !driver.is_over(nanos(origin.elapsed()));
+        Ok(End { tally: driver.tally, lateness, lost, busy, is_broken_off })
     }
 }

@@ -41,6 +41,10 @@ impl Trio {
         db.entry(KEY.as_bytes()).unwrap().version >> 20 > 0
     }
 
+    fn shown(&self, n: usize) -> crate::ReplicaStatus {
+        self.group(n).status(stdx::Now::default(), false)
+    }
+
     fn are_fit(&self) -> bool {
         self.nodes.iter().all(|(host, _)| host.core().groups[&DEFAULT_GROUP].is_fit())
     }
@@ -124,6 +128,60 @@ fn in_a_tie(planted: Planted) -> Trio {
     trio.cut = None;
     (0..2).for_each(|_| trio.period());
     trio
+}
+
+#[test]
+fn a_tie_is_shown_at_the_leader_until_it_is_decided() {
+    let mut trio = in_a_tie(Planted::NONE);
+    let shown = |trio: &mut Trio| trio.run(0, 1, &["KEYSPACE SHOW default"]).contains("disputed");
+    assert!(shown(&mut trio));
+    assert_eq!([0, 1, 2].map(|n| trio.shown(n).disputed), [true, false, false]);
+    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    trio.spoilt_in_the_end();
+    assert!(!shown(&mut trio) && (0..3).all(|n| !trio.shown(n).disputed));
+}
+
+/// The start made a sum that fitted the wrong entry, and nothing spoke against the copy that node 3 then got.
+#[test]
+fn a_start_does_not_make_sound_what_was_wrong_in_its_snapshot() {
+    for (is_found, mutant) in [false, true].into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let planted = if mutant { Planted::one(Mutant::TrustOwnSnapshot) } else { Planted::NONE };
+        let mut trio = spoilt(with(planted));
+        while is_found && trio.told(0, REVISED) == 0 {
+            trio.turn();
+        }
+        let mark = |trio: &Trio| trio.group(0).raft.mark().index;
+        let applied = trio.machine(0, DEFAULT_GROUP).applied();
+        while mark(&trio) <= applied {
+            trio.run(1, 1, &[&format!("SET other {}", "v".repeat(1_000))]);
+        }
+        assert_eq!(trio.told(0, REVISED), usize::from(is_found));
+        trio.restart_on(0, with(planted)(1), |disk, _| disk);
+        trio.turns(2_000);
+        assert!(trio.is_spoilt(0));
+        assert_eq!(trio.shown(0).in_doubt, !mutant);
+        if !mutant {
+            assert_eq!(trio.spoilt_in_the_end(), []);
+            assert!(trio.are_fit());
+        }
+    }
+}
+
+#[test]
+fn doubt_that_has_ended_does_not_come_back_with_a_start() {
+    let planted = Planted::one(Mutant::SumSkipsRemovals);
+    let mut trio = Trio::with(256 << 10, with(planted));
+    writes(&mut trio, 40);
+    trio.loses = |it| matches!(it, Content::Agreed { .. });
+    (0..2).for_each(|_| trio.period());
+    let n = trio.follower(DEFAULT_GROUP);
+    (0..20).for_each(|_| _ = trio.run(n, 1, &[&format!("SET other {}", "v".repeat(1_000))]));
+    assert!(trio.shown(n).in_doubt);
+    trio.loses = |_| false;
+    (0..3).for_each(|_| trio.period());
+    trio.restart_on(n, with(planted)(n as u64 + 1), |disk, _| disk);
+    trio.turns(10);
+    assert!(trio.are_fit());
 }
 
 #[test]

@@ -62,6 +62,15 @@ fn a_comparison_has_ratios_and_names_what_differs() {
 }
 
 #[test]
+fn an_outage_is_counted_though_its_ratio_cannot_be_judged() {
+    let (calm, mut out) = (made_up(1, 1_000, 12), made_up(2, 1_000, 12));
+    [2, 5, 6, 7].into_iter().for_each(|second| out.seconds[second] = SecondOf::default());
+    assert_eq!(lines(&calm, &out).pop().unwrap()[..3], ["seconds without a success", "0", "4"]);
+    let said = "run 2: nothing succeeded in 4 of 12 seconds, 3 of them in a row".to_owned();
+    assert!(notes(&calm, &out).contains(&said));
+}
+
+#[test]
 fn one_long_stall_is_not_called_noise() {
     let (calm, mut stalled) = (seconds(1, 30, 1_000, 30), seconds(2, 30, 1_000, 30));
     stalled[7] = 2e6;
