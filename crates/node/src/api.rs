@@ -190,6 +190,11 @@ pub enum Event {
         /// The keyspace, or `catalog`.
         keyspace: String,
     },
+    /// An operator says that this replica is right, whatever speaks against it (`ATOLL TRUST`).
+    Trusted {
+        /// The keyspace, or `catalog`.
+        keyspace: String,
+    },
     /// A replica that had diverged has the leader's state again.
     Rebuilt {
         /// The keyspace.

@@ -50,8 +50,8 @@ pub(crate) struct Compared {
     doubt: Option<u64>,
     /// As the leader: a judge that has another sum, while none has its own.
     rival: Option<NodeId>,
-    /// An operator has chosen this replica since.
-    is_backed: bool,
+    /// As the leader: an operator has said since that this replica is right.
+    pub(crate) is_trusted: bool,
     /// The index of the last copy that was given with a sum.
     lent: Option<u64>,
     /// As the leader: no sum has a majority. A copy of this state must not come to decide it.

@@ -152,6 +152,7 @@ impl Node {
         let group = self.groups.get_mut(&id).expect("its core just spoke");
         group.drop_parked_reads();
         (group.tick, group.chosen, group.led_since) = (None, false, now.mono);
+        group.compared.is_trusted = false;
         group.orphaned = leader.is_none().then(|| group.orphaned.unwrap_or(now.mono));
         group.rounds = Rounds::new(&group.raft);
         group.forwarded.clear();

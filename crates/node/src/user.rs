@@ -193,7 +193,8 @@ impl Rights {
     /// Of ATOLL, some subcommands read or write keys that they do not name.
     fn may_reach(&self, args: &Args) -> bool {
         let is_beaten = args.is(1, "beaten");
-        if args.is(1, "restore") || args.is(1, "rebuild") || is_beaten && args.is(3, "replay") {
+        let is_verdict = args.is(1, "rebuild") || args.is(1, "trust");
+        if args.is(1, "restore") || is_verdict || is_beaten && args.is(3, "replay") {
             return self.may_touch_all();
         }
         !(is_beaten || args.is(1, "backup")) || self.may_read_all()

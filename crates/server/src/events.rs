@@ -25,6 +25,9 @@ pub(crate) fn report(event: Event) {
                 index, "this replica differs from a majority: not served, being rebuilt"
             );
         }
+        Event::Trusted { keyspace } => {
+            warn!(keyspace, "an operator trusts this replica: its state is given as it is");
+        }
         Event::Distrusted { keyspace } => {
             warn!(keyspace, "an operator distrusts this replica: not served, being rebuilt");
         }

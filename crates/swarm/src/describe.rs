@@ -185,6 +185,7 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::Diverged { keyspace, index } => {
             format!("differs from a majority in {keyspace} at {index}")
         }
+        Event::Trusted { keyspace } => format!("is told to trust its {keyspace}"),
         Event::Distrusted { keyspace } => format!("is told to rebuild {keyspace}"),
         Event::Rebuilt { keyspace, index } => format!("has rebuilt {keyspace} at {index}"),
         Event::NoMajority { keyspace, index } => {

@@ -108,6 +108,7 @@ impl Run<'_> {
             | Told::MessageDamaged { .. }
             | Told::Diverged { .. }
             | Told::NoMajority { .. }
+            | Told::Trusted { .. }
             | Told::SumWrong { .. } => {
                 let text = describe::told(node, event);
                 return Err(Verdict::Unsafe(format!("node {node} {text}")));

@@ -5,7 +5,7 @@
 //! sum becomes that of what it really holds, as after a scan.
 //!
 //! A replica whose sum was made anew is in doubt until a majority has the same. It is given no lead and hands over the
-//! one that it has. Where two others could outvote it, it gives its state to nobody, unless an operator chooses it.
+//! one that it has. Where two others could outvote it, it gives its state to nobody, unless an operator trusts it.
 //! Nor does a leader that differs from the only other judge fill the replica that would decide between them.
 //!
 //! A node's own snapshots are copies too, for its next life: a start makes the sum anew, and would make it fit anything.
@@ -33,7 +33,8 @@ impl Node {
         self.census.unsettled.insert(id);
         let has_company = group.full_nodes().count() > 1;
         if has_company && self.level >= COPIES && !planted.is(Mutant::SpreadInDoubt) {
-            (group.compared.doubt, group.chosen) = (Some(group.machine.applied()), false);
+            (group.compared.doubt, group.compared.is_trusted) =
+                (Some(group.machine.applied()), false);
             self.tell_fitness(id, out);
         }
     }
@@ -73,6 +74,29 @@ impl Node {
         }
     }
 
+    /// An operator says that this replica is right. That holds while it leads, and until more is found against it.
+    pub(crate) fn trust(
+        &mut self,
+        (id, name): (GroupId, &str),
+        out: &mut Effects<Node>,
+    ) -> Result<(), String> {
+        let me = self.identity.node;
+        let Some(group) = self.groups.get_mut(&id).filter(|it| it.raft.is_leading()) else {
+            return Err(format!(
+                "ERR node {me} does not lead {name}: only a leader gives its state"
+            ));
+        };
+        if group.is_quarantined() {
+            return Err(format!("ERR {name} is in quarantine at node {me}"));
+        }
+        if group.is_fit() && !group.is_disputed() {
+            return Err(format!("ERR nothing speaks against {name} at node {me}"));
+        }
+        group.compared.is_trusted = true;
+        Node::event(out, Event::Trusted { keyspace: group.info.keyspace.name.clone() });
+        Ok(())
+    }
+
     /// Whether a snapshot for the replica `to` would only bring the leader's state a second vote. Not so against a
     /// rival that is gone, or that does not trust itself.
     pub(crate) fn would_break_tie(&self, now: Now, id: GroupId, to: NodeId) -> bool {
@@ -80,7 +104,7 @@ impl Node {
         let rival = group
             .compared
             .rival
-            .filter(|it| !group.compared.is_backed && self.can_judge(now, id, *it));
+            .filter(|it| !group.compared.is_trusted && self.can_judge(now, id, *it));
         let rival = rival.and_then(|node| group.info.keyspace.replica_on(node));
         let votes = |replica| group.raft.configuration().votes(replica);
         rival.is_some_and(|it| it != to && votes(it) && !group.raft.shuns(it))
@@ -160,17 +184,12 @@ impl Group {
         let has_ally = others.clone().any(|it| sums[it] == *own);
         let Some(other) = others.next() else { return };
         self.compared.rival = (!has_ally).then_some(*other);
-        self.compared.is_backed &= !has_ally;
-    }
-
-    /// An operator wants this replica to lead, whatever is known against it by now.
-    pub(crate) fn choose(&mut self) {
-        (self.chosen, self.compared.is_backed) = (true, self.compared.rival.is_some());
+        self.compared.is_trusted &= !has_ally;
     }
 
     /// Whether another had better lead.
     pub(crate) fn is_in_doubt(&self) -> bool {
-        self.compared.doubt.is_some() && !self.chosen
+        self.compared.doubt.is_some() && !self.compared.is_trusted
     }
 
     /// Whether its state is for nobody yet.

@@ -3,7 +3,7 @@
 //!
 //! A connection makes one backup at a time; when it closes, the backup is over and its view is freed.
 //!
-//! And ATOLL REBUILD, by which a replica takes such a backup for itself.
+//! And ATOLL REBUILD, by which a replica takes such a backup for itself, and ATOLL TRUST, by which it may give one.
 
 use super::What;
 use super::pump::Known;
@@ -28,7 +28,8 @@ const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000>
                      BACKUP HOLD keyspace milliseconds | BACKUP ORIGIN | \
                      RESTORE CREATE keyspace [clause ...] | RESTORE CLOSE default | RESTORE STATUS keyspace | \
                      RESTORE CHUNK keyspace backup seq time part [part ...] | \
-                     RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace | REBUILD keyspace";
+                     RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace | REBUILD keyspace | \
+                     TRUST keyspace";
 
 /// The backup that a connection makes.
 #[derive(Clone, Debug)]
@@ -81,7 +82,9 @@ impl Node {
         match args.try_get(1).unwrap_or_default().to_ascii_lowercase().as_slice() {
             b"session" => return self.session_command(id, &args),
             b"evidence" => return self.evidence_command(id, &args),
-            b"rebuild" if args.len() == 3 => return self.rebuild_command(now, id, args, out),
+            b"rebuild" | b"trust" if args.len() == 3 => {
+                return self.verdict_command(now, id, args, out);
+            }
             b"backup" if args.is(2, "origin") && args.len() == 3 => {
                 let origin = self.origin();
                 self.conn(id).reply(&origin);
@@ -186,8 +189,8 @@ impl Node {
         Ok(())
     }
 
-    /// Of this node's replica alone; answered when the rebuild has begun.
-    fn rebuild_command(
+    /// An operator says that this node's replica is wrong, or right. Answered when a rebuild has begun.
+    fn verdict_command(
         &mut self,
         now: Now,
         id: ConnId,
@@ -207,7 +210,11 @@ impl Node {
                 "ERR {name} is over quorums: it has no leader to copy"
             )));
         }
-        self.distrust(now, (group, &name), out).map_err(Reply::err)?;
+        match args.is(1, "trust") {
+            true => self.trust((group, &name), out),
+            false => self.distrust(now, (group, &name), out),
+        }
+        .map_err(Reply::err)?;
         self.conn(id).reply(&Reply::ok());
         Ok(())
     }

@@ -30,8 +30,14 @@ impl Node {
         if !group.raft.is_leading() || group.raft.is_handing_over() {
             return again;
         }
+        if node == self.identity.node && group.is_in_doubt() {
+            let name = &group.info.keyspace.name;
+            let text =
+                format!("ERR node {node} leads {name} only until another can: it is in doubt");
+            return Outcome::Done(vec![Reply::err(text)]);
+        }
         if node == self.identity.node {
-            group.choose();
+            group.chosen = true;
             return done;
         }
         let planted = self.config.planted;

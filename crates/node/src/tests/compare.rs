@@ -1,6 +1,7 @@
 //! Replicas that differ are found within a period, kept from clients, and rebuilt.
 
 mod doubt;
+mod flips;
 
 use super::{Trio, config, on_disk};
 use crate::compare::PERIOD;

@@ -104,13 +104,17 @@ fn and_by_a_replica_that_is_rebuilt() {
 
 /// The other sound replica never comes back.
 #[test]
-fn a_state_in_doubt_is_given_only_if_an_operator_chooses_it() {
+fn a_state_in_doubt_is_given_only_if_an_operator_trusts_it() {
     let mut trio = spoilt(with(Planted::NONE));
     trio.cut = Some(NodeId(2));
     (0..3).for_each(|_| trio.period());
     let applied = |trio: &Trio, n| trio.machine(n, DEFAULT_GROUP).applied();
     assert!(applied(&trio, 2) < 300 && trio.told(0, REVISED) == 1);
-    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    assert!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]).ends_with("it is in doubt"));
+    assert!(trio.run(2, 1, &["ATOLL TRUST default"]).contains("does not lead"));
+    trio.period();
+    assert!(applied(&trio, 2) < 300);
+    assert_eq!(trio.run(0, 1, &["ATOLL TRUST default"]), "+OK");
     trio.period();
     assert!(trio.is_spoilt(2) && trio.run(0, 1, &["SET a 1"]) == "+OK");
 }
@@ -137,6 +141,9 @@ fn a_tie_is_shown_at_the_leader_until_it_is_decided() {
     assert!(shown(&mut trio));
     assert_eq!([0, 1, 2].map(|n| trio.shown(n).disputed), [true, false, false]);
     assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    trio.period();
+    assert!(shown(&mut trio), "who is to lead says nothing of who is right");
+    assert_eq!(trio.run(0, 1, &["ATOLL TRUST default"]), "+OK");
     trio.spoilt_in_the_end();
     assert!(!shown(&mut trio) && (0..3).all(|n| !trio.shown(n).disputed));
 }
@@ -185,10 +192,11 @@ fn doubt_that_has_ended_does_not_come_back_with_a_start() {
 }
 
 #[test]
-fn an_operator_who_chooses_a_leader_amid_a_tie_has_decided_it() {
+fn an_operator_who_trusts_a_leader_amid_a_tie_has_decided_it() {
     let mut trio = in_a_tie(Planted::NONE);
-    assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
+    assert_eq!(trio.run(0, 1, &["ATOLL TRUST default"]), "+OK");
     assert_eq!(trio.spoilt_in_the_end(), [0, 1, 2]);
+    assert!(trio.run(0, 1, &["ATOLL TRUST default"]).contains("nothing speaks against"));
 }
 
 #[test]
