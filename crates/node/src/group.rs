@@ -97,6 +97,8 @@ pub struct Group {
     pub(crate) snapshots: u64,
     /// What it has in memory, as far as it is counted.
     pub(crate) weight: u64,
+    /// What of that is the cache of a table on disk.
+    pub(crate) cached: u64,
     /// Its tables that the engine knows.
     pub(crate) tables: BTreeSet<TableId>,
     /// What the node's census has noted of it.
@@ -262,6 +264,7 @@ impl Group {
             elections: 0,
             snapshots: 0,
             weight: 0,
+            cached: 0,
             tables: BTreeSet::new(),
             counted: Counted::default(),
             heat: Heat::default(),

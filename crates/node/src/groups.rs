@@ -297,7 +297,7 @@ impl Node {
         let planted = self.config.planted;
         let mut left = if self.has_leisure(now, id) { Allowance::SLICE } else { Allowance::STEP };
         let (mut applied, mut ahead) = (false, Ahead::default());
-        let limit = self.cache_limit();
+        let limit = self.cache_kept();
         loop {
             let wants = self.wants(id);
             let Some(group) = self.groups.get_mut(&id) else { return };

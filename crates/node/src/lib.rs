@@ -18,6 +18,7 @@
 //! | `liveness` | who answers, by the gossip of all |
 //! | `detour` | around a link that is cut |
 //! | `flaps` | a peer or a link that fails again and again is trusted later each time |
+//! | `overdue` | how many deadlines of groups a turn serves |
 //! | `peers` | who is alive, for groups without anything to do |
 //! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node; or as an operator says |
 //! | `census` | what is known of all groups without a look at each |
@@ -99,6 +100,7 @@ mod moves;
 mod nodes;
 mod notify;
 mod open;
+mod overdue;
 mod pacing;
 mod peers;
 mod progress;

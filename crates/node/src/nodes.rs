@@ -268,7 +268,7 @@ impl Node {
         }
     }
 
-    /// One move at a time; when a node holds nothing any more, it goes; when nothing is left to even out, that is over.
+    /// One change at a time. A node that holds nothing any more goes; when nothing is left to even out, that is over.
     fn next_step(&mut self, now: Now, out: &mut Effects<Node>) {
         if self.gateway.ops.values().any(|op| op.owner == Owner::Steward) {
             return;

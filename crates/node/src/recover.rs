@@ -121,6 +121,7 @@ pub(crate) fn rebuild(
         base_at,
         logged,
         steps: 0,
+        overdue: Default::default(),
         moves,
         on_disk: BTreeSet::new(),
         engine: Default::default(),

@@ -98,6 +98,7 @@ pub struct Node {
     /// Bytes of entries and chunks persisted in this life, to see who pins the log.
     pub(crate) logged: u64,
     pub(crate) steps: u64,
+    pub(crate) overdue: crate::overdue::Overdue,
     /// What is to be remembered of groups that were moved.
     pub(crate) moves: Moves,
     /// The groups whose tables are on disk.
@@ -136,6 +137,8 @@ pub(crate) enum Timer {
     Compare,
     /// More entries are compared with their sums.
     Scan,
+    /// Groups wait for a turn that serves their deadlines.
+    Overdue,
     /// To ask how large partitions are.
     Sizes,
     /// To ask again where keys over quorums change hands.
@@ -214,7 +217,7 @@ impl Node {
     pub fn vitals(&self, now: Now) -> crate::Vitals {
         let others = self.started().filter(|node| *node != self.identity.node);
         crate::Vitals {
-            memory_used: self.used,
+            memory_used: self.claimed(),
             memory_limit: self.config.tables.memory,
             answering: others.map(|node| (node, self.answers(now, node))).collect(),
             disk_hangs: self.leaders.is_stuck,

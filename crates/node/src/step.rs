@@ -260,9 +260,11 @@ impl Node {
     }
 
     fn expired(&mut self, now: Now, out: &mut Effects<Node>) {
+        self.ration_deadlines(out);
         while let Some(timer) = self.timers.expired(now.mono) {
             match timer {
-                Timer::Raft(group) => self.raft_due(now, group, out),
+                Timer::Raft(group) => self.ring(now, group, out),
+                Timer::Overdue => {} // When all have rung.
                 Timer::Quorum(group) => self.quorum_due(now, group, out),
                 Timer::Shorten => self.shorten(now, out),
                 Timer::Expiry(group) => self.expiry_passed(now, group, out),
@@ -297,5 +299,6 @@ impl Node {
             }
             self.settle(now, out);
         }
+        self.serve_overdue(now, out);
     }
 }

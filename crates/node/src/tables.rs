@@ -32,12 +32,19 @@ pub(crate) const LEAST_BACKLOG: u64 = 256 << 10;
 const BURST: u64 = 64;
 /// Every table has this much memory, however many there are.
 const LEAST_CACHE: u64 = 16 << 10;
+/// The cache yields to what else counts towards the ceiling: by so many parts of itself, down to so many.
+const PARTS: u64 = 8;
+const LEAST_PARTS: u64 = 2;
 
 /// What a node remembers of its engine.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Asked {
     /// How much each table was last told to keep.
     limit: u64,
+    /// How many parts of that they have yielded.
+    yielded: u64,
+    /// What all of them hold in memory, but for their indexes of expiries.
+    cached: u64,
     /// How many loads and writes it has yet to answer, and since when it has answered none.
     open: u64,
     since: Instant,
@@ -250,18 +257,32 @@ impl Node {
     pub(crate) fn is_full(&self) -> bool {
         let limit = self.config.tables.memory;
         // Nodes without levels cannot read the word that says so in the log.
-        limit > 0 && self.used > limit && self.level > 0 && self.used - self.on_loan() > limit
+        limit > 0 && self.used > limit && self.level > 0 && self.claimed() > limit
     }
 
-    /// What tables on disk hold beyond their shares of the cache, such as a large collection that is being written.
-    /// They give it back whatever is refused to others.
-    fn on_loan(&self) -> u64 {
-        let beyond = |group: &Group| {
-            let index = group.machine.keys().map_or(0, |keys| keys.db.expiry_bytes());
-            group.weight.saturating_sub(index.saturating_add(self.cache_limit()))
+    /// What counts towards the ceiling. Not what tables on disk hold beyond the least of their shares, such as a large
+    /// collection that is being written: they give it back whatever is refused to others.
+    pub(crate) fn claimed(&self) -> u64 {
+        let least = self.cache_limit() / PARTS * LEAST_PARTS;
+        let on_loan = self.on_disk.iter().map(|id| self.groups[id].cached.saturating_sub(least));
+        self.used - on_loan.sum::<u64>()
+    }
+
+    /// How many bytes each table on disk keeps in memory, beside what else there is now.
+    pub(crate) fn cache_kept(&self) -> u64 {
+        self.cache_limit() - self.cache_limit() / PARTS * self.engine.yielded
+    }
+
+    /// The cache grows a little later than it shrinks, since each change is told to all tables.
+    fn yield_cache(&mut self) {
+        let crate::TablesConfig { memory, cache } = self.config.tables;
+        let part = (cache / PARTS).max(1);
+        let wanted = self.used - self.engine.cached + cache;
+        let over = |margin: u64| match memory {
+            0 => 0,
+            _ => (wanted + margin).saturating_sub(memory).div_ceil(part).min(PARTS - LEAST_PARTS),
         };
-        let tables = self.on_disk.iter().map(|id| &*self.groups[id]);
-        tables.filter(|group| !group.info.is_witness()).map(beyond).sum()
+        self.engine.yielded = self.engine.yielded.clamp(over(0), over(part / 4));
     }
 
     /// Whether writes that add to this group are to be refused. A table on disk grows in memory only by its index of
@@ -288,6 +309,10 @@ impl Node {
         let log = if group.info.is_witness() { group.raft.bytes_in_memory() as u64 } else { 0 };
         let before = core::mem::replace(&mut group.weight, group.machine.in_memory() + log);
         self.used = self.used - before + group.weight;
+        let table = group.machine.table_mut();
+        let cached = table.map_or(0, |db| db.in_memory().saturating_sub(db.expiry_bytes()));
+        self.engine.cached += cached;
+        self.engine.cached -= core::mem::replace(&mut group.cached, cached);
     }
 
     /// The group is served no more: its tables go.
@@ -297,6 +322,7 @@ impl Node {
         self.sweep.shrinking.remove(&id);
         let group = self.groups.get_mut(&id).expect("served until now");
         self.used -= core::mem::take(&mut group.weight);
+        self.engine.cached -= core::mem::take(&mut group.cached);
         self.engine.strays.extend(core::mem::take(&mut group.tables));
         self.drop_stray_tables(out);
     }
@@ -314,7 +340,8 @@ impl Node {
         if self.on_disk.is_empty() {
             return drop(self.groups.touched());
         }
-        let limit = self.cache_limit();
+        self.yield_cache();
+        let limit = self.cache_kept();
         let mut ids: BTreeSet<GroupId> =
             self.groups.touched().filter(|id| self.on_disk.contains(id)).collect();
         if core::mem::replace(&mut self.engine.limit, limit) != limit {

@@ -72,6 +72,7 @@ mod slow;
 mod space;
 mod stalls;
 mod steps;
+mod storms;
 mod sweep;
 mod tokens;
 mod tracking;

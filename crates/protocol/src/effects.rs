@@ -10,6 +10,7 @@ pub struct Effects<P: Protocol> {
     pub(crate) reached: Position,
     pub(crate) durable: Position,
     pub(crate) unwritten: usize,
+    pub(crate) unheard: usize,
     pub(crate) links: Vec<(NodeId, Link)>,
     pub(crate) records: Vec<P::Record>,
     pub(crate) sends: Vec<(Position, NodeId, P::Message)>,
@@ -52,6 +53,7 @@ impl<P: Protocol> Effects<P> {
             reached,
             durable: Position(0),
             unwritten: 0,
+            unheard: 0,
             links: Vec::new(),
             records: Vec::new(),
             sends: Vec::new(),
@@ -76,6 +78,11 @@ impl<P: Protocol> Effects<P> {
     /// others can feed faster than its disk writes has to. Always 0 for a core within another.
     pub fn unwritten(&self) -> usize {
         self.unwritten
+    }
+
+    /// At a deadline: how many messages of peers wait for later turns. Always 0 for a core within another.
+    pub fn unheard(&self) -> usize {
+        self.unheard
     }
 
     /// The link to a peer as it was before this turn, if the machine tells. Never for a core within another.

@@ -15,7 +15,7 @@ use stdx::{Instant, Mutant, NodeId, Now, Planted, Position};
 use wire::{Batch, Wire};
 
 /// At most this many inputs are stepped between two looks at the disk and the network.
-const BATCH_INPUTS: usize = 256;
+pub const BATCH_INPUTS: usize = 256;
 /// No more inputs of a batch are stepped once they have persisted this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 /// After each so many inputs the machine is asked whether there is time for more.
@@ -245,6 +245,7 @@ impl<P: Protocol> Host<P> {
             }
         }
         if self.core.deadline().is_some_and(|at| at <= now.mono) {
+            self.effects.unheard = self.waiting().count();
             self.step(now, Input::Deadline);
         }
         self.core.end_turn(now, &mut self.effects);

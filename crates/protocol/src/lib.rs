@@ -25,7 +25,7 @@ pub mod quorum;
 mod tests;
 
 pub use effects::{Effects, Link};
-pub use host::{Action, Host};
+pub use host::{Action, BATCH_INPUTS, Host};
 pub use stdx::{Digest, Instant, Mutant, NodeId, NodeSet, Now, Planted, Position, Prng};
 pub use wire::Wire;
 

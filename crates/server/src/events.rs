@@ -19,12 +19,7 @@ pub(crate) fn report(event: Event) {
             error!(%peer, keyspace, reason, "damaged on its way: dropped");
         }
         Event::TornTail { place } => torn_tail(&place),
-        Event::Diverged { keyspace, index } => {
-            error!(
-                keyspace,
-                index, "this replica differs from a majority: not served, being rebuilt"
-            );
-        }
+        Event::Diverged { keyspace, index } => diverged(&keyspace, index),
         Event::Trusted { keyspace } => {
             warn!(keyspace, "an operator trusts this replica: its state is given as it is");
         }
@@ -83,6 +78,10 @@ fn led(keyspace: &str, term: u64, leader: Option<NodeId>) {
         Some(leader) => info!(keyspace, term, %leader, "leader"),
         None => info!(keyspace, term, "no leader known"),
     }
+}
+
+fn diverged(keyspace: &str, index: u64) {
+    error!(keyspace, index, "this replica differs from a majority: not served, being rebuilt");
 }
 
 fn torn_tail(place: &str) {

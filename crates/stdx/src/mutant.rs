@@ -467,6 +467,8 @@ pub enum Mutant {
     TrustCopies,
     /// node: a snapshot in the own log says no sum, so that a start believes whatever it holds.
     TrustOwnSnapshot,
+    /// node: a turn serves the deadlines of all groups, however many messages wait.
+    ServeAllDeadlines,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

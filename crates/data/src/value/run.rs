@@ -20,7 +20,7 @@ const SLACK: usize = 16;
 /// But by so many bytes once it has them: else a run of short elements would be moved for nearly each.
 const LEAST_SLACK: usize = 24;
 /// One that is half empty, and so many bytes more, shrinks: every bound on memory goes by length.
-const MOST_SLACK: usize = 1024;
+const MOST_SLACK: usize = 64;
 
 /// The first string, and what follows it. Most are short, and whoever looks for one passes many.
 #[inline]

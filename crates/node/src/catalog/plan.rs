@@ -4,7 +4,7 @@
 //! Derived from the catalog and from what all hear of disks (`room`), so whoever leads it goes on where the one before
 //! was, and what a preview shows is what will be done.
 //!
-//! One partition at a time: `placement` plans all partitions of one keyspace at once, with as
+//! One partition is planned at a time: `placement` plans all partitions of one keyspace at once, with as
 //! many replicas each; here every keyspace has its own number, and each step must still be right when the one before
 //! it is done.
 
@@ -60,16 +60,18 @@ pub(super) type Loads = BTreeMap<NodeId, Load>;
 pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 
 impl Catalog {
-    /// What is to be moved next, if nothing is on its way.
+    /// What is to be moved next, if nothing is on its way. Away from nodes that leave also beside small moves, which
+    /// mostly wait for round trips: until it is over, partitions may be short of a replica.
     pub(crate) fn next_move(&self, able: Able<'_>, room: &Room) -> Option<Planned> {
-        if self.is_busy(able) {
+        let is_busy = self.is_busy(able);
+        if is_busy && (self.register.leaving().next().is_none() || !room.has_spare(self)) {
             return None;
         }
         let (loads, left) = (self.loads(able), room.beside(self));
         let ways = [Catalog::homing, Catalog::separating, Catalog::evening];
         let balancing = || ways.iter().find_map(|way| way(self, &loads, &left, able));
         self.vacating(&loads, &left, able)
-            .or_else(|| self.register.is_balancing().then(balancing)?)
+            .or_else(|| (self.register.is_balancing() && !is_busy).then(balancing)?)
     }
 
     /// What would be moved after what is on its way, if nothing else happened, in order; and what is left then. Each

@@ -9,6 +9,10 @@ use crate::message::GroupId;
 use alloc::collections::BTreeMap;
 use stdx::NodeId;
 
+/// Another move may begin beside fewer than so many, if they have fewer bytes than so many together.
+const MOVES: usize = 32;
+const MOVING: u64 = 16 << 20;
+
 /// In bytes of states. A node that is not named has room without end, and such a partition takes none.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Room {
@@ -34,6 +38,18 @@ impl Room {
         let files =
             if keyspace.contract.table == TableKind::Disk { size.saturating_mul(2) } else { 0 };
         size.saturating_add(crate::space::as_states(files))
+    }
+
+    /// Whether all that is on its way is under Raft, and known to be little.
+    pub(super) fn has_spare(&self, catalog: &Catalog) -> bool {
+        let moving = catalog.partitions().filter(|(_, it)| it.move_underway().is_some());
+        let size = |(keyspace, it): (&Keyspace, &Partition)| {
+            let is_led = !crate::quorum::is_leaderless(keyspace.contract.replication);
+            self.sizes.get(&it.group).copied().filter(|_| is_led).unwrap_or(MOVING)
+        };
+        let (count, bytes) =
+            moving.map(size).fold((0, 0), |(count, sum), it| (count + 1, it.saturating_add(sum)));
+        count < MOVES && bytes < MOVING
     }
 
     pub(super) fn beside(&self, catalog: &Catalog) -> Left<'_> {

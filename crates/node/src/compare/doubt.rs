@@ -8,13 +8,14 @@
 //! one that it has. Where two others could outvote it, it gives its state to nobody, unless an operator trusts it.
 //! Nor does a leader that differs from the only other judge fill the replica that would decide between them.
 //!
-//! A node's own snapshots are copies too, for its next life: a start makes the sum anew, and would make it fit anything.
+//! A node's own snapshots are copies too, for its next life: a start makes a sum that would fit anything.
 
 use crate::api::Event;
 use crate::group::Group;
 use crate::level::COPIES;
 use crate::machine::Machine;
 use crate::message::{Content, GroupId};
+use crate::snapshot::Purpose;
 use crate::state::Node;
 use protocol::Effects;
 use stdx::{Mutant, NodeId, Now};
@@ -68,7 +69,11 @@ impl Node {
         let is_of_new_sum =
             |since: &mut u64| index > *since || (index, sum) == (machine.applied(), machine.sum());
         if group.compared.doubt.take_if(is_of_new_sum).is_some() {
-            group.compared.is_unsaved = true; // Its snapshot may bring the doubt back.
+            // Its snapshot may bring the doubt back, also one that is being written.
+            group.compared.is_unsaved = true;
+            if group.view.as_ref().is_some_and(|it| matches!(it.purpose, Purpose::Write { .. })) {
+                self.end_view(id);
+            }
             self.census.unsettled.insert(id);
             self.tell_fitness(id, out);
         }
@@ -121,7 +126,7 @@ impl Node {
         Some(keys.db.true_sum()).filter(|_| !self.config.planted.is(Mutant::TrustCopies))
     }
 
-    /// What the entries of a snapshot in the own log are to sum up to. In doubt, what they do not: so will the start be.
+    /// What the entries of a snapshot in the own log are to sum up to. In doubt, what they do not.
     pub(crate) fn sum_for_start(&self, id: GroupId) -> Option<u64> {
         let group = &self.groups[&id];
         let is_said = self.level >= COPIES && !self.config.planted.is(Mutant::TrustOwnSnapshot);
@@ -183,8 +188,9 @@ impl Group {
         let mut others = judges.iter().filter(|it| **it != me && sums.contains_key(it));
         let has_ally = others.clone().any(|it| sums[it] == *own);
         let Some(other) = others.next() else { return };
-        self.compared.rival = (!has_ally).then_some(*other);
-        self.compared.is_trusted &= !has_ally;
+        let before = core::mem::replace(&mut self.compared.rival, (!has_ally).then_some(*other));
+        // Trust is of no more use, or was given without knowing of this one.
+        self.compared.is_trusted &= !has_ally && before.is_some();
     }
 
     /// Whether another had better lead.

@@ -137,7 +137,7 @@ impl Node {
 
     /// Asks for the next chunk, if one is due, the engine has room for it, and `transfer-rate` allows it.
     pub(crate) fn fetch_next(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        let (limit, planted) = (self.cache_limit(), self.config.planted);
+        let (limit, planted) = (self.cache_kept(), self.config.planted);
         let Some(group) = self.groups.get_mut(&id) else { return };
         let Some(rebuild) = &mut group.compared.rebuild else { return };
         let is_behind = rebuild.machine.as_ref().is_some_and(|it| it.is_behind(limit));

@@ -25,21 +25,34 @@ use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
 use crate::quorum::is_leaderless;
 use crate::state::Node;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
 use stdx::{NodeId, Now};
 use wire::resp::Reply;
+
+/// So many groups of a keyspace are visited at once.
+const ABREAST: usize = 32;
 
 /// A keyspace on its way, driven by the catalog's leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Declaration {
     epoch: u64,
-    /// Groups not yet done with, and whose they are or of whom they are told; the first is being fenced, then counted.
-    groups: VecDeque<(GroupId, String)>,
+    is_drop: bool,
+    /// Not begun yet.
+    ahead: VecDeque<Visit>,
+    /// By their requests under way: answers to any other are of an earlier attempt.
+    asked: BTreeMap<u64, Visit>,
+    /// Where keys have the prefix, and how many.
+    found: Option<(String, u64)>,
+}
+
+/// What is to be done at one group.
+#[derive(Clone, Debug)]
+struct Visit {
+    group: GroupId,
+    /// Whose the group is, or of whom it is told.
+    keyspace: String,
     step: Step,
-    found: u64,
-    /// The one request under way: answers to any other are of an earlier attempt.
-    op: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +62,9 @@ enum Step {
     /// Of a new `default`: it is told of each other keyspace.
     Tell,
     Fence,
-    Count,
+    /// From this cursor on.
+    Count(u64),
+    /// At the catalog, when all other visits are over.
     Decide,
 }
 
@@ -58,21 +73,54 @@ impl Declaration {
     fn of(catalog: &Catalog, keyspace: &Keyspace) -> Option<Declaration> {
         // Over quorums there is no log to close, and no key with the prefix of another (`route`).
         let is_led = |it: &Keyspace| !is_leaderless(it.contract.replication);
-        let groups_of = |wanted: &dyn Fn(&Keyspace) -> bool| {
+        let visit = |group, it: &Keyspace, step| Visit { group, keyspace: it.name.clone(), step };
+        let groups_of = |step, wanted: &dyn Fn(&Keyspace) -> bool| {
             let all = catalog.partitions().filter(|(it, _)| is_led(it) && wanted(it));
-            all.map(|(it, partition)| (partition.group, it.name.clone())).collect()
+            all.map(|(it, partition)| visit(partition.group, it, step)).collect()
         };
-        let (step, groups) = if catalog.is_dropping(&keyspace.name) {
-            (Step::Close, groups_of(&|it| it.name == keyspace.name))
+        let is_drop = catalog.is_dropping(&keyspace.name);
+        let ahead = if is_drop {
+            groups_of(Step::Close, &|it| it.name == keyspace.name)
         } else if keyspace.name == "default" {
             let others = catalog.iter().filter(|it| it.name != "default" && is_led(keyspace));
-            (Step::Tell, others.map(|it| (catalog.default_group(), it.name.clone())).collect())
+            others.map(|it| visit(catalog.default_group(), it, Step::Tell)).collect()
         } else if catalog.hides_keys() {
             return None; // Keys that change hands could be counted nowhere.
         } else {
-            (Step::Fence, groups_of(&|it| catalog.is_fenced(it)))
+            groups_of(Step::Fence, &|it| catalog.is_fenced(it))
         };
-        Some(Declaration { epoch: keyspace.epoch, groups, step, found: 0, op: 0 })
+        Some(Declaration {
+            epoch: keyspace.epoch,
+            is_drop,
+            ahead,
+            asked: BTreeMap::new(),
+            found: None,
+        })
+    }
+
+    /// What may begin now: one keyspace after the other, so that none is fenced in vain or holds up a refusal. That
+    /// waits for the groups that are being fenced, since their fences are lifted afterwards.
+    fn next_visit(&mut self) -> Option<Visit> {
+        let has_room = self.found.is_none() && self.asked.len() < ABREAST;
+        let is_open = |next: &mut Visit| {
+            has_room && self.asked.values().all(|it| it.keyspace == next.keyspace)
+        };
+        let decision = Visit { group: CATALOG_GROUP, keyspace: String::new(), step: Step::Decide };
+        self.ahead.pop_front_if(is_open).or(self.asked.is_empty().then_some(decision))
+    }
+
+    /// What the catalog is to do. `silent` are the nodes that a new `default` is to go around.
+    fn decision(&self, name: &str, silent: Option<Vec<NodeId>>) -> Change {
+        let (name, epoch) = (name.into(), self.epoch);
+        match (silent, &self.found) {
+            (Some(silent), _) if self.is_drop => Change::Renew { epoch, silent },
+            _ if self.is_drop => Change::Dropped { name, epoch },
+            (_, Some((holder, keys))) => {
+                let refusal = Refusal { epoch, keys: *keys, holder: holder.clone() };
+                Change::Refuse { name, refusal }
+            }
+            (_, None) => Change::Activate { name, epoch },
+        }
     }
 }
 
@@ -108,9 +156,9 @@ impl Node {
             .collect();
         let mut declarations = core::mem::take(&mut self.gateway.declarations);
         declarations.retain(|name, declaration| {
-            let there = |(group, _): &(GroupId, String)| !self.catalog().is_past(*group);
+            let there = |it: &Visit| !self.catalog().is_past(it.group);
             pending.iter().any(|(n, epoch)| n == name && *epoch == declaration.epoch)
-                && declaration.groups.iter().all(there)
+                && declaration.ahead.iter().chain(declaration.asked.values()).all(there)
         });
         self.gateway.declarations = declarations;
         for (name, _) in pending {
@@ -120,69 +168,48 @@ impl Node {
                 continue;
             };
             self.gateway.declarations.insert(name.clone(), declaration);
-            self.declaration_request(now, &name, None, out);
+            self.begin_visits(now, &name, out);
         }
     }
 
-    /// Makes the next request of a declaration.
-    fn declaration_request(
-        &mut self,
-        now: Now,
-        name: &str,
-        cursor: Option<u64>,
-        out: &mut Effects<Node>,
-    ) {
+    fn begin_visits(&mut self, now: Now, name: &str, out: &mut Effects<Node>) {
+        while let Some(visit) =
+            self.gateway.declarations.get_mut(name).and_then(|it| it.next_visit())
+        {
+            self.visit(now, name, visit, out);
+        }
+    }
+
+    /// Makes the next request of a visit.
+    fn visit(&mut self, now: Now, name: &str, visit: Visit, out: &mut Effects<Node>) {
         let silent = (name == "default").then(|| self.silent_nodes(now));
-        let Some(declaration) = self.gateway.declarations.get_mut(name) else { return };
-        let epoch = declaration.epoch;
-        let (group, write, operation) = match (declaration.groups.front(), declaration.step) {
-            (Some((group, _)), Step::Close) => {
-                (*group, true, Operation::Fence { name: CLOSED.into(), epoch })
-            }
-            (None, Step::Close) => {
-                let change = match silent {
-                    Some(silent) => Change::Renew { epoch, silent },
-                    None => Change::Dropped { name: name.into(), epoch },
-                };
-                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
-            }
-            (Some((group, other)), Step::Tell) => {
-                (*group, true, Operation::Fence { name: other.clone(), epoch })
-            }
-            (Some((group, _)), Step::Fence) => {
-                (*group, true, Operation::Fence { name: name.into(), epoch })
-            }
-            (Some((group, _)), Step::Count) => {
-                let cursor = cursor.unwrap_or(0);
-                (*group, false, Operation::CountPrefix { name: name.into(), cursor })
-            }
-            (holder, _) => {
-                let keys = declaration.found;
-                let change = match holder {
-                    Some((_, holder)) if keys > 0 => Change::Refuse {
-                        name: name.into(),
-                        refusal: Refusal { epoch, keys, holder: holder.clone() },
-                    },
-                    _ => Change::Activate { name: name.into(), epoch },
-                };
-                declaration.step = Step::Decide;
-                (CATALOG_GROUP, true, Operation::Catalog(Box::new(change)))
+        let declaration = self.gateway.declarations.get_mut(name).expect("it is driven");
+        let fence = |name: &str| Operation::Fence { name: name.into(), epoch: declaration.epoch };
+        let (write, operation) = match visit.step {
+            Step::Close => (true, fence(CLOSED)),
+            Step::Tell => (true, fence(&visit.keyspace)),
+            Step::Fence => (true, fence(name)),
+            Step::Count(cursor) => (false, Operation::CountPrefix { name: name.into(), cursor }),
+            Step::Decide => {
+                (true, Operation::Catalog(Box::new(declaration.decision(name, silent))))
             }
         };
-        let owner = Owner::Declaration(name.into());
+        let group = visit.group;
         // The answer may come before the number is known here: it is the next one given out.
-        declaration.op = self.gateway.next + 1;
-        self.request(now, group, (owner, write, operation), out);
+        declaration.asked.insert(self.gateway.next + 1, visit);
+        self.request(now, group, (Owner::Declaration(name.into()), write, operation), out);
     }
 
     /// The drop of a keyspace does not wait for this group, now or later.
     pub(crate) fn count_as_closed(&mut self, now: Now, group: GroupId, out: &mut Effects<Node>) {
-        for it in self.gateway.declarations.values_mut().filter(|it| it.step == Step::Close) {
-            if it.groups.front().is_some_and(|(id, _)| *id == group) {
-                let asked = it.op;
-                return self.resolve(now, asked, Outcome::Done(Vec::new()), out);
-            }
-            it.groups.retain(|(id, _)| *id != group);
+        let mut asked = None;
+        for it in self.gateway.declarations.values_mut().filter(|it| it.is_drop) {
+            it.ahead.retain(|visit| visit.group != group);
+            let closes = |visit: &Visit| (visit.group, visit.step) == (group, Step::Close);
+            asked = asked.or(it.asked.iter().find(|(_, it)| closes(it)).map(|(number, _)| *number));
+        }
+        if let Some(number) = asked {
+            self.resolve(now, number, Outcome::Done(Vec::new()), out);
         }
     }
 
@@ -195,43 +222,40 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let Some(declaration) = self.gateway.declarations.get_mut(name) else { return };
-        if declaration.op != number {
+        let Some(visit) = declaration.asked.get(&number).cloned() else {
             return; // Of an earlier attempt.
-        }
-        let mut cursor = None;
-        match (declaration.step, outcome) {
-            (Step::Close | Step::Tell, Outcome::Done(_)) => {
-                if declaration.groups.pop_front().is_none() {
-                    // The catalog has moved; or it had no nodes for a new `default`, and is asked again.
-                    self.gateway.declarations.remove(name);
-                    return;
-                }
-            }
-            (Step::Fence, Outcome::Done(_)) => declaration.step = Step::Count,
-            (Step::Count, Outcome::Done(replies)) => {
-                let (Some(Reply::Int(count)), Some(Reply::Bulk(digits))) =
-                    (replies.first(), replies.get(1))
-                else {
+        };
+        let next = match (visit.step, outcome) {
+            (Step::Close | Step::Tell, Outcome::Done(_)) => None,
+            (Step::Fence, Outcome::Done(_)) => Some(Step::Count(0)),
+            (Step::Count(_), Outcome::Done(replies)) => {
+                let [Reply::Int(count), Reply::Bulk(digits), ..] = &replies[..] else {
                     return; // Not a count: nothing is concluded from it, and the next leader asks again.
                 };
-                declaration.found += count.unsigned_abs();
-                let next = text(digits).parse().unwrap_or(0);
-                if next != 0 {
-                    cursor = Some(next); // The count goes on to the end, so that the refusal names it.
-                } else if declaration.found == 0 {
-                    declaration.groups.pop_front();
-                    declaration.step = Step::Fence;
-                } else {
-                    declaration.step = Step::Decide;
+                if *count != 0 {
+                    declaration.found.get_or_insert((visit.keyspace.clone(), 0)).1 +=
+                        count.unsigned_abs();
                 }
+                // The count goes on to the end, so that the refusal names it.
+                text(digits).parse().ok().filter(|cursor| *cursor != 0).map(Step::Count)
             }
-            (Step::Decide, Outcome::Done(_)) => return, // The catalog has moved; it is dropped there.
+            (Step::Decide, Outcome::Done(_)) => {
+                // The catalog has moved; or it had no nodes for a new `default`, and is asked again.
+                if declaration.is_drop {
+                    self.gateway.declarations.remove(name);
+                }
+                return;
+            }
             // Nothing of this waits in its group; and what was not done is done anew.
             (
-                _,
+                step,
                 Outcome::Waits | Outcome::Stale(_) | Outcome::Forgotten | Outcome::NotLeader(_),
-            ) => {}
+            ) => Some(step),
+        };
+        declaration.asked.remove(&number);
+        match next {
+            Some(step) => self.visit(now, name, Visit { step, ..visit }, out),
+            None => self.begin_visits(now, name, out),
         }
-        self.declaration_request(now, name, cursor, out);
     }
 }

@@ -157,3 +157,24 @@ fn a_large_collection_on_its_way_to_disk_does_not_fill_the_memory_of_others() {
     }
     assert!(most > 60_000, "{most} bytes");
 }
+
+/// Reads of absent keys on disk had writes to memory refused for good.
+#[test]
+fn the_cache_yields_to_tables_in_memory_and_grows_again() {
+    let tables = TablesConfig { memory: 100_000, cache: 50_000 };
+    let mut trio = Trio::with(1 << 20, |n| Config { tables, misses: (0, 1), ..config(n) });
+    trio.turns(3_000);
+    trio.does(&["KEYSPACE CREATE d TABLE disk"]);
+    let churn = |trio: &mut Trio| {
+        (0..150).for_each(|i| trio.does(&[&format!("SET d:{i} {}", "v".repeat(500))]));
+        trio.turns(1_000);
+        trio.nodes[0].0.core().used
+    };
+    let alone = churn(&mut trio);
+    assert!(alone > 30_000, "{alone}");
+    (0..120).for_each(|i| trio.does(&[&format!("SET k{i} {}", "v".repeat(500))]));
+    let beside = churn(&mut trio);
+    assert!(beside <= 100_000, "{beside}");
+    trio.does(&["SET k0 more", "FLUSHDB"]);
+    assert!(churn(&mut trio) > 30_000);
+}

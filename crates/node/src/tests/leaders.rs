@@ -36,6 +36,9 @@ pub(super) struct Cluster {
     pub(super) narrow: BTreeMap<(NodeId, NodeId), narrow::Narrow>,
     /// A node that gets no turns.
     pub(super) stands: Option<usize>,
+    /// So many nanoseconds a node works for each input and each packet that it sends; and what each has yet to work.
+    pub(super) costs: Vec<u64>,
+    owed: Vec<u64>,
     /// All that each node has answered.
     pub(super) heard: Vec<String>,
     /// The newest reply of any node, as it was sent.
@@ -75,6 +78,8 @@ impl Cluster {
             late: VecDeque::new(),
             narrow: BTreeMap::new(),
             stands: None,
+            costs: vec![0; size],
+            owed: vec![0; size],
             heard: vec![String::new(); size],
             last: Vec::new(),
             messages: 0,
@@ -147,45 +152,52 @@ impl Cluster {
                 host.receive(from, packet);
             }
         }
-        for n in (0..self.nodes.len()).filter(|n| self.stands != Some(*n)) {
-            let Some((host, log)) = &mut self.nodes[n] else { continue };
-            let own =
-                self.narrow.iter().filter(|(ends, it)| ends.0.0 == n as u64 + 1 && !it.is_untold);
-            host.tell_links(own.map(|((_, to), it)| (*to, it.bytes)));
-            let mut actions = VecDeque::new();
-            if self.writes[n].as_ref().is_some_and(|(ends, _)| *ends <= self.now) {
-                let (_, batch) = self.writes[n].take().unwrap();
-                log.append(&batch).unwrap();
-                self.syncs += 1;
-                host.synced(log.sync().unwrap(), &mut actions);
+        for n in 0..self.nodes.len() {
+            self.owed[n] = self.owed[n].saturating_sub(1_000_000);
+            if self.stands != Some(n) && self.owed[n] < 1_000_000 {
+                self.turn_of(n, now);
             }
-            host.turn(&mut || now, &mut actions);
-            while let Some(action) = actions.pop_front() {
-                match action {
-                    Action::Send { to, message } => {
-                        self.packets += 1;
-                        self.messages +=
-                            usize::from(matches!(message.content, Content::Raft { .. }));
-                        self.mail.push_back((NodeId(n as u64 + 1), to, message));
-                    }
-                    Action::Write(batch) => {
-                        self.writes[n] = Some((self.now + self.delays[n], batch));
-                    }
-                    Action::Release(before) => log.release(before),
-                    Action::Output(Output::Reply { answered, bytes, .. }) => {
-                        self.answers += answered;
-                        self.heard[n].push_str(&String::from_utf8_lossy(&bytes));
-                        self.last = bytes.to_vec();
-                    }
-                    Action::Output(told @ (Output::Event(_) | Output::Stop(_))) => {
-                        self.told.push((n, told));
-                    }
-                    Action::Output(Output::Table(ask)) => {
-                        let answer = self.engines[n].carry_out(ask).unwrap();
-                        answer.into_iter().for_each(|it| host.request(Request::Table(it)).unwrap());
-                    }
-                    Action::Output(_) => {}
+        }
+    }
+
+    fn turn_of(&mut self, n: usize, now: Now) {
+        let Some((host, log)) = &mut self.nodes[n] else { return };
+        let own = self.narrow.iter().filter(|(ends, it)| ends.0.0 == n as u64 + 1 && !it.is_untold);
+        host.tell_links(own.map(|((_, to), it)| (*to, it.bytes)));
+        let mut actions = VecDeque::new();
+        if self.writes[n].as_ref().is_some_and(|(ends, _)| *ends <= self.now) {
+            let (_, batch) = self.writes[n].take().unwrap();
+            log.append(&batch).unwrap();
+            self.syncs += 1;
+            host.synced(log.sync().unwrap(), &mut actions);
+        }
+        let room = host.room();
+        host.turn(&mut || now, &mut actions);
+        self.owed[n] += self.costs[n] * (host.room().saturating_sub(room) + actions.len()) as u64;
+        while let Some(action) = actions.pop_front() {
+            match action {
+                Action::Send { to, message } => {
+                    self.packets += 1;
+                    self.messages += usize::from(matches!(message.content, Content::Raft { .. }));
+                    self.mail.push_back((NodeId(n as u64 + 1), to, message));
                 }
+                Action::Write(batch) => {
+                    self.writes[n] = Some((self.now + self.delays[n], batch));
+                }
+                Action::Release(before) => log.release(before),
+                Action::Output(Output::Reply { answered, bytes, .. }) => {
+                    self.answers += answered;
+                    self.heard[n].push_str(&String::from_utf8_lossy(&bytes));
+                    self.last = bytes.to_vec();
+                }
+                Action::Output(told @ (Output::Event(_) | Output::Stop(_))) => {
+                    self.told.push((n, told));
+                }
+                Action::Output(Output::Table(ask)) => {
+                    let answer = self.engines[n].carry_out(ask).unwrap();
+                    answer.into_iter().for_each(|it| host.request(Request::Table(it)).unwrap());
+                }
+                Action::Output(_) => {}
             }
         }
     }

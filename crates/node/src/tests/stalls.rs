@@ -39,7 +39,7 @@ fn five() -> Cluster {
 
 impl Cluster {
     /// The answer, and after how many milliseconds.
-    fn timed(&mut self, n: usize, line: &str) -> (String, u64) {
+    pub(super) fn timed(&mut self, n: usize, line: &str) -> (String, u64) {
         let began = self.now();
         self.run(n, line);
         (String::from_utf8_lossy(&self.last).into(), self.now() - began)

@@ -119,6 +119,19 @@ fn a_state_in_doubt_is_given_only_if_an_operator_trusts_it() {
     assert!(trio.is_spoilt(2) && trio.run(0, 1, &["SET a 1"]) == "+OK");
 }
 
+#[test]
+fn trust_does_not_hold_against_a_replica_that_was_not_heard_then() {
+    let mut trio = spoilt(with(Planted::NONE));
+    trio.loses = |it| matches!(it, Content::Sum { .. });
+    while trio.told(0, REVISED) == 0 {
+        trio.turn();
+    }
+    assert_eq!(trio.run(0, 1, &["ATOLL TRUST default"]), "+OK");
+    trio.loses = |_| false;
+    trio.period();
+    assert_eq!(trio.spoilt_in_the_end(), []);
+}
+
 /// The sum of node 1 is that of its entries, as after a write that has read the wrong one: nobody can say whether it is
 /// right or node 2. Node 3 has been back for a while.
 fn in_a_tie(planted: Planted) -> Trio {

@@ -1,0 +1,76 @@
+//! Very many groups: when all wake at once on slow machines, are dropped, or lose a node.
+
+use super::leaders::{Cluster, planted};
+use super::placement::{cluster, rests};
+use super::*;
+use stdx::Mutant;
+
+impl Cluster {
+    /// Writes to another keyspace until nearly all groups are quiet.
+    fn weathers(&mut self) -> Result<(), String> {
+        let began = self.now();
+        while self.now() - began < 8_000 {
+            let (answer, took) = self.timed(0, &format!("SET other:{} v", self.now()));
+            if answer != "+OK\r\n" || took > 2_000 {
+                return Err(format!("{answer:?} after {took} ms"));
+            }
+            self.pass(100);
+            let awake = self.core(0).groups().filter(|(_, it)| !it.raft.is_quiet()).count();
+            if awake < 50 && self.now() - began > 2_000 {
+                return Ok(());
+            }
+        }
+        Err("it does not end".into())
+    }
+}
+
+/// On the real binary, with a tenth of a core for each node, no write passed for as long as anybody watched.
+fn storms(bug: Planted) -> Result<(), String> {
+    let mut cluster = Cluster::new(3, planted(bug));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE other PARTITIONS 4");
+    cluster.costs = vec![40_000; 3];
+    cluster.run(0, "KEYSPACE CREATE many PARTITIONS 1000");
+    cluster.weathers()?;
+    cluster.crash(2);
+    cluster.weathers()?;
+    cluster.start(2);
+    cluster.weathers()
+}
+
+#[test]
+fn groups_that_wake_together_come_to_rest_and_let_others_be_served() {
+    assert_eq!(storms(Planted::NONE), Ok(()));
+    assert!(storms(Planted::one(Mutant::ServeAllDeadlines)).is_err());
+}
+
+/// One after the other, they outlasted the request.
+#[test]
+fn partitions_are_fenced_and_closed_side_by_side() {
+    let contract = Contract { partitions: 500, ..Contract::default() };
+    let mut cluster =
+        Cluster::new(3, move |n| Config { default_contract: Some(contract.clone()), ..config(n) });
+    cluster.pass(4_000);
+    cluster.does("SET taken:1 v");
+    cluster.delays = vec![5; 3];
+    for (line, expected) in [
+        ("KEYSPACE CREATE taken", "1 keys of keyspace default"),
+        ("KEYSPACE CREATE many PARTITIONS 500", "+OK"),
+        ("KEYSPACE DROP many", "+OK"),
+    ] {
+        let (answer, took) = cluster.timed(0, line);
+        assert!(answer.contains(expected) && took < 2_000, "{line}: {answer} after {took} ms");
+    }
+}
+
+#[test]
+fn small_replicas_of_a_lost_node_are_made_anew_side_by_side() {
+    let mut cluster = cluster(&[""; 4], |it| it);
+    cluster.does("KEYSPACE CREATE many PARTITIONS 200");
+    cluster.pass(4_000);
+    cluster.crash(3);
+    cluster.pass(5_000);
+    cluster.does("NODE DECOMMISSION 4");
+    cluster.pass(8_000);
+    assert!(cluster.core(0).catalog().register().is_gone(NodeId(4)) && rests(cluster.core(0)));
+}
