@@ -267,6 +267,11 @@ impl Node {
                 "no quorum: keyspace {name} is in quarantine here, and no sound leader answers"
             );
         }
+        if self.groups.get(&group).is_some_and(|it| it.raft.is_leading() && it.withholds()) {
+            return format!(
+                "no quorum: keyspace {name} is in doubt at its leader, which fills no replica: bring back another"
+            );
+        }
         let seen = self.groups.get(&group).map(|it| (it.leader_node(), self.quorum_told(now, it)));
         match seen {
             Some((_, (heard, of, needs))) if self.lacks_quorum(now, group) => {

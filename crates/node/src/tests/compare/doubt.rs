@@ -112,6 +112,7 @@ fn a_state_in_doubt_is_given_only_if_an_operator_trusts_it() {
     assert!(applied(&trio, 2) < 300 && trio.told(0, REVISED) == 1);
     assert!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]).ends_with("it is in doubt"));
     assert!(trio.run(2, 1, &["ATOLL TRUST default"]).contains("does not lead"));
+    assert!(trio.run(0, 1, &["SET a 1"]).contains("in doubt at its leader"));
     trio.period();
     assert!(applied(&trio, 2) < 300);
     assert_eq!(trio.run(0, 1, &["ATOLL TRUST default"]), "+OK");
