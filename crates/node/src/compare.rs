@@ -47,7 +47,7 @@ pub(crate) struct Compared {
     /// Its sum was made anew since it was last asked for.
     is_revised: bool,
     /// What was applied then, until a majority has agreed.
-    doubt: Option<u64>,
+    pub(crate) doubt: Option<u64>,
     /// As the leader: a judge that has another sum, while none has its own.
     rival: Option<NodeId>,
     /// As the leader: an operator has said since that this replica is right.

@@ -190,18 +190,26 @@ fn a_start_does_not_make_sound_what_was_wrong_in_its_snapshot() {
 
 #[test]
 fn doubt_that_has_ended_does_not_come_back_with_a_start() {
-    let planted = Planted::one(Mutant::SumSkipsRemovals);
-    let mut trio = Trio::with(256 << 10, with(planted));
+    let mut trio = Trio::with(256 << 10, with(Planted::NONE));
     writes(&mut trio, 40);
-    trio.loses = |it| matches!(it, Content::Agreed { .. });
-    (0..2).for_each(|_| trio.period());
+    trio.period();
     let n = trio.follower(DEFAULT_GROUP);
-    (0..20).for_each(|_| _ = trio.run(n, 1, &[&format!("SET other {}", "v".repeat(1_000))]));
+    trio.loses = |it| matches!(it, Content::Agreed { .. });
+    trio.tamper(n, |core| {
+        let group = core.groups.get_mut(&DEFAULT_GROUP).unwrap();
+        group.compared.doubt = Some(group.machine.applied());
+    });
+    let before = trio.group(n).snapshots;
+    while trio.group(n).snapshots < before + 2 {
+        trio.run(n, 1, &[&format!("SET other {}", "v".repeat(1_000))]);
+    }
+    trio.period();
     assert!(trio.shown(n).in_doubt);
     trio.loses = |_| false;
     (0..3).for_each(|_| trio.period());
-    trio.restart_on(n, with(planted)(n as u64 + 1), |disk, _| disk);
+    trio.restart_on(n, with(Planted::NONE)(n as u64 + 1), |disk, _| disk);
     trio.turns(10);
+    assert_eq!(trio.told(n, REVISED), 0);
     assert!(trio.are_fit());
 }
 
