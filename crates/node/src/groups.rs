@@ -37,11 +37,13 @@ impl Node {
         if self.halted(id) || self.declines(id, &input) {
             return;
         }
+        // Declarations wait until every node has heard of the catalog's commits.
+        let is_crowded = self.is_crowded() && id != CATALOG_GROUP;
         let Some(group) = self.groups.get_mut(&id) else { return };
         let effects = &mut self.effects.0;
         effects.rebase(out);
-        // Declarations wait until every node has heard of the catalog's commits.
-        group.raft.set_crowded(self.timers.len() >= self.config.crowd && id != CATALOG_GROUP);
+        group.raft.set_crowded(is_crowded);
+        group.raft.set_swamped(self.swamp.delays(self.identity.node, || group.leader_node()));
         group.raft.set_unfit(group.is_quarantined());
         group.raft.set_confirms(self.level >= DISKLESS_READS, self.level >= QUIET_READS);
         group.raft.step(now, input, effects);
@@ -88,6 +90,11 @@ impl Node {
         if let Some(deadline) = group.raft.deadline() {
             self.timers.no_later(Timer::Raft(id), deadline);
         }
+    }
+
+    /// See [`crate::Config::crowd`].
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.timers.len() >= self.config.crowd
     }
 
     /// Handles all that the cores have said, and what follows from it, until nothing is left.

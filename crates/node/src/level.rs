@@ -53,6 +53,7 @@
 //! | 32 | entries of the thirteenth |
 //! | 33 | entries of the fourteenth |
 //! | 34 | copies of a state come with its sum; a leader is told of an entry that comes broken |
+//! | 35 | a node says that it cannot keep up; a move that meets a drop says so |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -67,7 +68,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 34;
+pub const LEVEL: u16 = 35;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -229,6 +230,8 @@ pub(crate) const RENEW: u16 = 23;
 pub(crate) const CREATE_WITHOUT: u16 = 23;
 /// And a refusal that does not call a drop a declaration.
 pub(crate) const NAMES_DROP: u16 = 24;
+/// Nor to a move.
+pub(crate) const MOVE_NAMES_DROP: u16 = 35;
 /// And a time that goes back.
 pub(crate) const REWIND: (u16, &str) = (25, "KEYSPACE REWIND");
 /// And deletions over quorums that fetch no values.
@@ -237,6 +240,8 @@ pub(crate) const OUTLINES: u16 = 29;
 pub(crate) const FITNESS: u16 = 31;
 /// And copies that are checked against their sender's sum, which hears of what comes broken.
 pub(crate) const COPIES: u16 = 34;
+/// And the word of a node that cannot keep up.
+pub(crate) const SWAMPED: u16 = 35;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.
@@ -267,7 +272,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Disowned { .. } | Content::Standing(_) | Content::Time(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
         Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
-        Content::Published { .. } | Content::Damaged { .. } => true,
+        Content::Published { .. } | Content::Damaged { .. } | Content::Swamped => true,
         Content::Shortage(_) | Content::Capacity(_) | Content::Fitness { .. } => true,
         Content::Miscopied { .. } | Content::Agreed { .. } | Content::Unsealed { .. } => true,
         _ => packet.vouched > Position(0),

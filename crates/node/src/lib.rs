@@ -19,6 +19,7 @@
 //! | `detour` | around a link that is cut |
 //! | `flaps` | a peer or a link that fails again and again is trusted later each time |
 //! | `overdue` | how many deadlines of groups a turn serves |
+//! | `swamp` | nodes that cannot keep up say so, and are excused |
 //! | `peers` | who is alive, for groups without anything to do |
 //! | `leaders` | where leaders live: spread evenly, in the zone preferred, not on a slow node; or as an operator says |
 //! | `census` | what is known of all groups without a look at each |
@@ -123,6 +124,7 @@ mod spool;
 mod staging;
 mod state;
 mod step;
+mod swamp;
 mod sweep;
 mod tables;
 #[cfg(test)]

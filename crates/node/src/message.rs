@@ -238,6 +238,8 @@ pub enum Content {
     },
     /// Nothing of the receiver comes over its link to the sender: it is to answer the way that this came.
     Unheard,
+    /// The sender has more messages to read than it can (`swamp`).
+    Swamped,
     /// What the sender's clock shows, to a peer that it meets (`clocks`).
     Time(stdx::WallClock),
     /// What the sender's disk has no room for (`space`).
@@ -312,6 +314,7 @@ wire_enum!(Content, version 1 {
     77 => Agreed { group, index, sum },
     78 => Miscopied { group, index, by },
     79 => Unsealed { group, index },
+    80 => Swamped,
 });
 
 /// What a node writes to its log.

@@ -297,10 +297,16 @@ impl Move {
             Stage::Recalled if now.learners.is_empty() => Step::Settle,
             Stage::Recalled => Step::Change { voters: from, learners: none },
             _ if now.learners != new => Step::Change { voters: from, learners: new },
-            _ if group.compared.is_disputed && !new.is_empty() => return None,
+            _ if self.awaits_verdict(group) => return None,
             _ if is_left_to_another => Step::HandOver(self.to[0].0),
             _ => Step::Change { voters: to, learners: none },
         })
+    }
+
+    /// Whether a new voter would decide a dispute by being a copy of one side, which no operator has chosen.
+    fn awaits_verdict(&self, group: &Group) -> bool {
+        let is_open = group.compared.is_disputed && !group.has_trusted_learners();
+        is_open && self.to.iter().any(|it| !self.from.contains(it))
     }
 
     /// Since when a backup or a rebuild reads from this replica, if that is to go: it would have to begin anew.
@@ -317,6 +323,9 @@ impl Move {
             (_, Some(now)) if now.is_joint() => "both sides must agree",
             (_, Some(now)) if now.voters == replicas(&self.to) => "the old replicas go",
             (Stage::Recalled, _) => "being given up",
+            _ if group.is_some_and(|it| it.is_disputed() && self.awaits_verdict(it)) => {
+                "waits: its replicas differ"
+            }
             _ if group.and_then(|it| self.held_up(it)).is_some() => {
                 "waits for a backup or a rebuild"
             }

@@ -456,6 +456,8 @@ impl Node {
         if deadline.is_none_or(|at| at > now.mono) {
             return self.timers.set(Timer::Raft(id), deadline);
         }
+        self.excuse_swamped(now, id, out);
+        let group = &self.groups[&id];
         let others = group.info.keyspace.members.iter().filter(|(_, node)| *node != me);
         let agrees = |node| self.alive.understands(node) || self.is_down(node);
         // An entry may turn out to be damaged: the replica is gone then, and its node is not missed.

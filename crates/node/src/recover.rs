@@ -122,6 +122,7 @@ pub(crate) fn rebuild(
         logged,
         steps: 0,
         overdue: Default::default(),
+        swamp: Default::default(),
         moves,
         on_disk: BTreeSet::new(),
         engine: Default::default(),

@@ -237,6 +237,7 @@ impl Node {
             Content::Shortage(shortage) => self.disks.hear(now, from, shortage),
             Content::Capacity(bytes) => self.disks.hear_capacity(now, from, bytes),
             Content::Fitness { group, is_fit } => self.hear_fitness(now, (group, from), is_fit),
+            Content::Swamped => self.swamp.hear(now, from),
             Content::Time(wall) => self.clocks.tell(now, from, wall),
             Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Applying { group } => self.hear_alive(now, (from, group), out),
@@ -261,6 +262,7 @@ impl Node {
 
     fn expired(&mut self, now: Now, out: &mut Effects<Node>) {
         self.ration_deadlines(out);
+        self.look_at_backlog(now, out);
         while let Some(timer) = self.timers.expired(now.mono) {
             match timer {
                 Timer::Raft(group) => self.ring(now, group, out),

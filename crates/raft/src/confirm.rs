@@ -145,7 +145,9 @@ impl Raft {
     pub(crate) fn has_quorum(&self, now: Instant) -> bool {
         assert!(self.is_leading(), "only a leader checks its quorum");
         let heard = self.heard_lately(now);
-        if self.reached(&heard) {
+        let followers = self.leads().into_iter().flat_map(|leader| &leader.followers);
+        let excused = followers.filter(|(_, it)| it.attends(now, self.config.election.0));
+        if self.reached(&excused.map(|(id, _)| *id).chain(heard.iter()).collect()) {
             return true;
         }
         let stalled = self.stalled(now);

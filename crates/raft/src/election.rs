@@ -84,7 +84,7 @@ impl Raft {
 
     fn become_pre_candidate(&mut self, now: Instant, out: &mut Effects<Raft>) {
         assert!(!self.is_leading(), "a leader does not stand");
-        self.heard = None;
+        (self.heard, self.excuses) = (None, crate::excuse::MOST);
         self.arm_election(now);
         if let Role::Candidate { .. } = self.role {
             self.lapses = MOST_LAPSES.min(self.lapses + 1);
@@ -135,6 +135,9 @@ impl Raft {
         last: LogId,
         out: &mut Effects<Raft>,
     ) -> Handled {
+        if self.leader() == Some(from) || !self.leader_is_alive(now) {
+            self.excuses = 0;
+        }
         if self.leader_is_alive(now) {
             return Err(Ignored::LeaderAlive);
         }
@@ -160,6 +163,7 @@ impl Raft {
             return Err(Ignored::WrongRole);
         };
         if !granted || term != self.term + 1 {
+            self.excuses = 0;
             return Err(Ignored::StaleReply);
         }
         if !votes.insert(from) {
@@ -184,7 +188,8 @@ impl Raft {
         self.term_began = now;
         self.vote = Some(self.config.id);
         self.save_hard(out);
-        self.role = Role::Candidate { granted: NodeSet::new() };
+        (self.role, self.excuses) =
+            (Role::Candidate { granted: NodeSet::new() }, crate::excuse::MOST);
         self.arm_election(now);
         // Votes take two syncs in a row. Where those outlast the timeout, nobody would ever be elected.
         self.deadline = self.deadline + self.config.election.1 * self.lapses;
@@ -230,7 +235,13 @@ impl Raft {
         granted: bool,
         out: &mut Effects<Raft>,
     ) -> Handled {
-        if granted { self.count_vote(now, from, out) } else { Err(Ignored::StaleReply) }
+        if granted {
+            return self.count_vote(now, from, out);
+        }
+        if self.leader().is_none() {
+            self.excuses = 0;
+        }
+        Err(Ignored::StaleReply)
     }
 
     pub(crate) fn on_voted(&mut self, now: Instant, out: &mut Effects<Raft>) -> Handled {

@@ -22,6 +22,8 @@ pub(crate) struct Questions {
     ticket: u64,
     /// When the one under way was last sent, and the reads that share it; none if no read does.
     asked: (Instant, Vec<u64>),
+    /// When it was first sent.
+    since: Instant,
     /// For the next one.
     waiting: Vec<u64>,
 }
@@ -30,7 +32,12 @@ impl Questions {
     pub(crate) fn new(life: &Prng) -> Questions {
         const TICKETS: u64 = 6;
         let ticket = life.fork(TICKETS).next_u64();
-        Questions { ticket, asked: (Instant(0), Vec::new()), waiting: Vec::new() }
+        Questions {
+            ticket,
+            asked: (Instant(0), Vec::new()),
+            since: Instant(0),
+            waiting: Vec::new(),
+        }
     }
 
     /// The next ticket for the reads that wait, unless a question is under way.
@@ -39,7 +46,7 @@ impl Questions {
             return None;
         }
         self.ticket = self.ticket.wrapping_add(1);
-        self.asked = (now, core::mem::take(&mut self.waiting));
+        (self.asked, self.since) = ((now, core::mem::take(&mut self.waiting)), now);
         assert!(!self.asked.1.is_empty(), "a question that nobody asked");
         assert!(self.waiting.is_empty(), "a read in two questions");
         Some(self.ticket)
@@ -109,7 +116,11 @@ impl Raft {
     /// The leader was heard: a question that it should have answered long ago is asked again.
     pub(crate) fn ask_again(&mut self, now: Instant, leader: NodeId, out: &mut Effects<Raft>) {
         let (at, reads) = &mut self.questions.asked;
-        if !reads.is_empty() && now.since(*at) >= self.config.heartbeat {
+        let pause = match self.config.swamped {
+            true => crate::excuse::pause((self.questions.since, *at), self.config.election.1),
+            false => self.config.heartbeat,
+        };
+        if !reads.is_empty() && now.since(*at) >= pause {
             *at = now;
             let ticket = self.questions.ticket;
             // Early: a question promises nothing.

@@ -112,6 +112,12 @@ pub enum Request {
     /// What the host has asked of the leader for a client was not answered: a quiet follower has a deadline again.
     /// A crowded leader may answer a read and rest on: [`Request::AskCommit`] has it speak.
     Unanswered,
+    /// A deadline is due, and what these members have to say may be late for a known reason. They are not given up
+    /// yet, nor sent again what they may not have read; for eight election timeouts at most.
+    Excuse {
+        /// Their nodes are heard, but cannot keep up; or this one cannot.
+        peers: NodeSet,
+    },
     /// Make these the members: any number of changes in one step (section 4.3). Answered by [`Output::Appended`] of
     /// the entry that begins it, or [`Output::ChangeRefused`], in the same step. It is done when a configuration that
     /// is not joint is committed; whoever leads goes on with it.

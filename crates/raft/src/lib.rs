@@ -64,6 +64,7 @@
 //! | 6.4 | reads at followers | `follower_read` |
 //! | 6.4.1 | leases: reads that ask nobody | `lease` |
 //! | | groups without anything to do | `quiet` |
+//! | | peers that are late because their nodes cannot keep up | `excuse` |
 //! | | witnesses: a vote and a log, no state | `witness` |
 //! | | what a replica is told when it starts | `config` |
 //! | 5 | compaction and snapshots in chunks | `snapshot` |
@@ -98,6 +99,7 @@ mod confirm;
 mod digest;
 mod election;
 mod entry;
+mod excuse;
 mod flow;
 mod follow;
 mod follower_read;

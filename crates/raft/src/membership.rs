@@ -260,6 +260,7 @@ impl Progress {
             priority: 0,
             absent: false,
             is_presumed: false,
+            debt: None,
             catch_up: CatchUp { goal: last, since: now, quick: false },
             fetched: None,
             loaded: None,

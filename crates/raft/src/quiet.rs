@@ -278,14 +278,27 @@ impl Raft {
         }
         self.deadline = now + self.config.heartbeat;
         for (peer, progress) in &mut self.leader_mut()?.followers {
-            if !progress.absent && !acked.contains(*peer) {
+            if !progress.absent && !acked.contains(*peer) && !progress.defers() {
                 progress.told = index;
+                progress.ask(now);
                 // Early: as a heartbeat, it says that this replica led when it was sent; and all it names is committed.
                 out.send_early(*peer, Message::Quiet { term, index });
             }
         }
         self.all_quiet();
         Ok(())
+    }
+
+    /// A follower is excused. If the group waits for it in order to rest, the others rest already, and say nothing.
+    pub(crate) fn ask_for_rest_anew(&mut self, now: Instant) {
+        let (Role::Leader(leader), Some((_, since, acked))) =
+            (&mut self.role, &mut self.rest.asked)
+        else {
+            return;
+        };
+        *since = now;
+        let resting = leader.followers.iter_mut().filter(|(id, _)| acked.contains(**id));
+        resting.for_each(|(_, progress)| (progress.heard, progress.is_presumed) = (now, true));
     }
 
     /// Idle for long, nothing on its way, and every follower that is not absent alive and caught up.
@@ -297,7 +310,7 @@ impl Raft {
                 let level =
                     progress.matched == last && matches!(progress.flow, Flow::Replicate { .. });
                 // `Quiet` commits all there is.
-                level && self.commit_for(id, last) == last && now.since(progress.heard) < patience.0
+                level && self.commit_for(id, last) == last && progress.attends(now, patience.0)
             });
             // Whoever is wanted more as a leader is handed leadership first.
             let priority = self.priority(now);
@@ -365,6 +378,9 @@ impl Raft {
         }
         let led =
             matches!(self.role, Role::Follower { leader: Some(leader), .. } if leader == peer);
+        if led {
+            self.excuses = 0;
+        }
         let deaf = self.config.planted.is(Mutant::PeerDownUnheard);
         if !self.rest.quiet || !led || deaf {
             return Err(Ignored::WrongRole);
@@ -398,8 +414,10 @@ impl Raft {
 
     /// The peer was started again, or is heard again: a leader has been woken to greet it, and one that was about
     /// to rest, perhaps without it, thinks again.
-    pub(crate) fn on_peer_up(&mut self) -> Handled {
-        self.leader_mut()?;
+    pub(crate) fn on_peer_up(&mut self, peer: NodeId) -> Handled {
+        if let Some(progress) = self.leader_mut()?.followers.get_mut(&peer) {
+            progress.debt = None; // What it was asked before may be lost.
+        }
         self.rest.asked = None;
         Ok(())
     }

@@ -112,7 +112,7 @@ impl Raft {
             if self.config.confirms {
                 self.ask_to_confirm(now, peer, out);
             } else {
-                self.send_heartbeat(peer, out);
+                self.send_heartbeat(now, peer, out);
             }
         }
         self.confirm_reads(now, out);
@@ -121,12 +121,18 @@ impl Raft {
     /// Tells all followers that this replica leads. Neither reads nor check-quorum are left to wait for their disks.
     pub(crate) fn heartbeat(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let Some(leader) = self.leads() else { return };
-        let is_urgent =
-            !leader.reads.asked.is_empty() || !self.disks_answer(now, self.config.election.1 / 2);
+        let is_awaited = !leader.reads.asked.is_empty();
+        let is_urgent = is_awaited || !self.disks_answer(now, self.config.election.1 / 2);
         self.begin_round(now);
         for peer in self.peers() {
-            self.send_heartbeat(peer, out);
-            if is_urgent && self.config.confirms {
+            let progress = self.progress_mut(peer).expect("a follower for each peer");
+            let is_deferred = progress.defers();
+            let asks =
+                if is_deferred { is_awaited && progress.takes_question() } else { is_urgent };
+            if !is_deferred {
+                self.send_heartbeat(now, peer, out);
+            }
+            if asks && self.config.confirms {
                 self.ask_to_confirm(now, peer, out);
             }
         }
@@ -146,13 +152,14 @@ impl Raft {
         }
     }
 
-    fn send_heartbeat(&mut self, peer: NodeId, out: &mut Effects<Raft>) {
+    fn send_heartbeat(&mut self, now: Instant, peer: NodeId, out: &mut Effects<Raft>) {
         let (term, commit) = (self.term, self.commit_for(peer, self.commit));
         let leader = self.leader_mut().expect("it has begun a round");
         let progress = leader.followers.get_mut(&peer).expect("a follower for each peer");
         // No further than the follower is known to match: what it holds beyond may not be the same.
         let commit = commit.min(progress.matched);
         progress.told = progress.told.max(commit);
+        progress.ask(now);
         // Early: it says only that this replica led when it was sent, by a term that is durable.
         out.send_early(peer, Message::Heartbeat { term, commit, round: leader.reads.round });
     }

@@ -27,6 +27,7 @@ impl Raft {
     ) -> Result<&mut Progress, Ignored> {
         let progress = self.leader_mut()?.followers.get_mut(&peer).ok_or(Ignored::NotAMember)?;
         (progress.heard, progress.absent, progress.is_presumed) = (now, false, false);
+        progress.debt = None;
         Ok(progress)
     }
 

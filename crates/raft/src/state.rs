@@ -33,6 +33,8 @@ pub struct Raft {
     pub(crate) role: Role,
     /// How often it has stood in vain since it last knew a leader.
     pub(crate) lapses: u32,
+    /// How many more election timeouts it may wait for who is excused (`excuse`).
+    pub(crate) excuses: u8,
     /// As a learner it has refused a pre-vote for its log since it last knew a leader ([`Raft::may_stand`]).
     pub(crate) is_needed: bool,
     /// What was staged of a snapshot before this replica was started again or missed its leader: up to which index,
@@ -163,6 +165,7 @@ pub(crate) struct Progress {
     pub(crate) absent: bool,
     /// `heard` is when the leader woke from a long rest: it has not answered since.
     pub(crate) is_presumed: bool,
+    pub(crate) debt: Option<crate::excuse::Debt>,
     pub(crate) catch_up: CatchUp,
     /// The entry from which on the spool was asked for it, and has not answered.
     pub(crate) fetched: Option<u64>,
@@ -232,6 +235,7 @@ impl Raft {
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
             lapses: 0,
+            excuses: 0,
             is_needed: false,
             term_began: now,
             pinned: u64::MAX,

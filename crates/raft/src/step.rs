@@ -73,8 +73,9 @@ impl Raft {
             Request::Installed { mark } => self.on_installed(mark, out),
             Request::GoQuiet { without } => self.on_go_quiet(now, &without, out),
             Request::PeerDown { peer } => self.on_peer_down(now, peer),
-            Request::PeerUp { .. } => self.on_peer_up(),
+            Request::PeerUp { peer } => self.on_peer_up(peer),
             Request::Unanswered => self.on_unanswered(now),
+            Request::Excuse { peers } => self.on_excuse(now, &peers),
             Request::Change { context, voters, learners } => {
                 self.on_change(now, context, voters, learners, out)
             }

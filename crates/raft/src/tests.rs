@@ -26,6 +26,7 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::ChangeBeforeStored, include_str!("../testdata/witness_change.txt")),
         (Mutant::WitnessTakesSnapshot, include_str!("../testdata/witness_snapshot.txt")),
         (Mutant::LearnerWaitsInSilence, include_str!("../testdata/quiet_learner.txt")),
+        (Mutant::ExcuseForEver, include_str!("../testdata/excuse.txt")),
         (Mutant::PeerUpUnheard, include_str!("../testdata/absent.txt")),
         (Mutant::RestThroughLostRound, include_str!("../testdata/crowded_reads.txt")),
         (Mutant::ConfirmSilencesQuestion, include_str!("../testdata/crowded_reads.txt")),

@@ -6,6 +6,7 @@
 //! | --- | --- |
 //! | `nodes 3` | starts nodes 1 to 3 from nothing; more words are the protocol's own options |
 //! | `request 1 propose a` | hands node 1 a request, in the protocol's own words |
+//! | `offer 1 propose a` | the same, for its next turn: else a deadline that has passed is served at once |
 //! | `deadline 1` | moves node 1's clock to its deadline |
 //! | `wait 300`, `wait 1 300` | moves all clocks, or one, by so many milliseconds |
 //! | `deliver 1->2`, `deliver 1->2 all`, `deliver 1->2 #3` | the first, all, or the third message in flight |
@@ -153,6 +154,10 @@ impl<L: Language + Clone + 'static> Script<L> {
                 let taken = world.request(id, request);
                 self.show_ignored(world, id, out);
                 done(taken, format_args!("{id} is down"))
+            }
+            ("offer", [id, words @ ..]) => {
+                let request = self.language.request(&world.nodes().collect(), words)?;
+                done(world.offer(node(id)?, request), format_args!("{id} is down"))
             }
             ("deadline", [id]) => done(world.deadline(node(id)?), "it has no deadline"),
             ("wait", [millis]) => {

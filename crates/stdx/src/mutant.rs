@@ -469,6 +469,10 @@ pub enum Mutant {
     TrustOwnSnapshot,
     /// node: a turn serves the deadlines of all groups, however many messages wait.
     ServeAllDeadlines,
+    /// node: one that cannot keep up with its peers does not say so.
+    Flood,
+    /// raft: a leader whose node cannot keep up is waited for without end.
+    ExcuseForEver,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

@@ -185,7 +185,10 @@ impl Catalog {
             .find(|(_, partition)| partition.name == name)
             .ok_or(format!("no such keyspace: {name}"))?;
         if !keyspace.active {
-            return Err(format!("keyspace {name} is being declared: move it when it is"));
+            let is_drop =
+                self.level >= crate::level::MOVE_NAMES_DROP && self.is_dropping(&keyspace.name);
+            let how = if is_drop { "dropped" } else { "declared: move it when it is" };
+            return Err(format!("keyspace {name} is being {how}"));
         }
         self.admit_owners(keyspace, partition, wanted)?;
         if self.is_sealed(&keyspace.name) {

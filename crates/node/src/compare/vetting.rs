@@ -82,6 +82,15 @@ impl Group {
         if holds { last } else { Vetting { cause, with_learners, ..Vetting::default() } }
     }
 
+    /// Whether an operator trusts this leader, and its learners have its sum: they may have the other side's.
+    pub(crate) fn has_trusted_learners(&self) -> bool {
+        let sum = |node: &NodeId| self.compared.sums.get(node);
+        let own = self.leader_node().and_then(|node| sum(&node));
+        self.compared.is_trusted
+            && own.is_some()
+            && self.full_learners().iter().all(|node| sum(node) == own)
+    }
+
     /// The nodes of the learners that hold keys.
     fn full_learners(&self) -> Vec<NodeId> {
         let full =

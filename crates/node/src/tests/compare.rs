@@ -450,6 +450,38 @@ fn a_new_replica_does_not_decide_between_two_that_differ() {
 }
 
 #[test]
+fn a_move_that_waits_for_a_dispute_says_so_and_goes_on_if_the_leader_is_trusted() {
+    let mut trio = with_wrong_leader("1,2");
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.period();
+    let shown = trio.run(0, 1, &["KEYSPACE SHOW default"]);
+    assert!(shown.contains("waits: its replicas differ"), "{shown}");
+    trio.does(&["KEYSPACE LEADER default TO 2"]);
+    trio.period();
+    assert_eq!(trio.group(1).raft.voters().len(), 2);
+    assert_eq!(trio.run(1, 1, &["ATOLL TRUST default"]), "+OK");
+    trio.moved();
+    (0..2).for_each(|_| trio.period());
+    assert_eq!([0, 1, 2].map(|n| trio.told(n, DIVERGED)), [1, 0, 0]);
+}
+
+/// Node 3 is filled from the log, and so has the state of node 2: the two would outvote the operator.
+#[test]
+fn trust_does_not_let_in_a_learner_that_differs_from_the_leader() {
+    let mut trio = with_wrong_leader("1,2");
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);
+    trio.period();
+    trio.does(&["ATOLL TRUST default"]);
+    (0..2).for_each(|_| trio.period());
+    assert_eq!(trio.group(0).raft.voters().len(), 2);
+    assert_eq!(trio.run(2, 1, &["ATOLL REBUILD default"]), "+OK");
+    (0..2).for_each(|_| trio.period());
+    trio.moved();
+    (0..2).for_each(|_| trio.period());
+    assert_eq!([0, 1].map(|n| trio.told(n, DIVERGED)), [0, 1]);
+}
+
+#[test]
 fn a_move_does_not_wait_for_the_period_to_learn_of_a_dispute() {
     let mut trio = with_wrong_leader("1,2");
     assert_eq!(trio.told(0, |event| matches!(event, Event::NoMajority { .. })), 0);

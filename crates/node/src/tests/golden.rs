@@ -363,6 +363,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("agreed", Content::Agreed { group: 3, index: 4, sum: 300 }),
         ("miscopied", Content::Miscopied { group: 3, index: 4, by: 300 }),
         ("unsealed", Content::Unsealed { group: 3, index: 4 }),
+        ("swamped", Content::Swamped),
     ]
 }
 

@@ -78,7 +78,7 @@ fn a_move_whose_target_dies_amid_the_change_of_voters_holds_up_no_other() {
 }
 
 #[test]
-fn a_split_that_waits_for_a_drop_says_so() {
+fn a_split_or_a_move_that_meets_a_drop_says_so() {
     let mut three = cluster(&[""; 3], |it| Config { rebalance: false, ..it });
     three.does("KEYSPACE CREATE k REPLICATION raft N=1");
     three.says("KEYSPACE MOVE k TO 3");
@@ -86,8 +86,10 @@ fn a_split_that_waits_for_a_drop_says_so() {
     three.crash(2);
     three.pass(5_000);
     three.says("KEYSPACE DROP k");
-    let said = three.says("KEYSPACE SPLIT default AT m");
-    assert!(said.contains("k is being dropped"), "{said}");
+    for line in ["KEYSPACE SPLIT default AT m", "KEYSPACE MOVE k TO 1"] {
+        let said = three.says(line);
+        assert!(said.contains("k is being dropped"), "{said}");
+    }
 }
 
 #[test]

@@ -25,11 +25,11 @@ impl Cluster {
 }
 
 /// On the real binary, with a tenth of a core for each node, no write passed for as long as anybody watched.
-fn storms(bug: Planted) -> Result<(), String> {
+fn storms(bug: Planted, costs: [u64; 3]) -> Result<(), String> {
     let mut cluster = Cluster::new(3, planted(bug));
     cluster.pass(3_000);
     cluster.does("KEYSPACE CREATE other PARTITIONS 4");
-    cluster.costs = vec![40_000; 3];
+    cluster.costs = costs.into();
     cluster.run(0, "KEYSPACE CREATE many PARTITIONS 1000");
     cluster.weathers()?;
     cluster.crash(2);
@@ -40,8 +40,39 @@ fn storms(bug: Planted) -> Result<(), String> {
 
 #[test]
 fn groups_that_wake_together_come_to_rest_and_let_others_be_served() {
-    assert_eq!(storms(Planted::NONE), Ok(()));
-    assert!(storms(Planted::one(Mutant::ServeAllDeadlines)).is_err());
+    assert_eq!(storms(Planted::NONE, [80_000; 3]), Ok(()));
+    assert!(storms(Planted::one(Mutant::ServeAllDeadlines), [80_000; 3]).is_err());
+}
+
+#[test]
+fn fast_nodes_do_not_flood_slow_ones() {
+    for costs in [[1_000, 1_000, 120_000], [2_000, 60_000, 60_000]] {
+        assert_eq!(storms(Planted::NONE, costs), Ok(()), "{costs:?}");
+        assert!(storms(Planted::one(Mutant::Flood), costs).is_err(), "{costs:?}");
+    }
+}
+
+/// Its last word may be that it is swamped; and after a start it is so again, and leads nobody.
+#[test]
+fn a_swamped_leader_that_falls_is_not_waited_for() {
+    for comes_back in [false, true] {
+        let mut cluster = Cluster::new(3, planted(Planted::NONE));
+        cluster.pass(3_000);
+        cluster.does("KEYSPACE CREATE other");
+        cluster.does("KEYSPACE LEADER other TO 3");
+        cluster.costs = vec![1_000, 1_000, 120_000];
+        cluster.ask(1, "KEYSPACE CREATE many PARTITIONS 1000");
+        while !cluster.core(0).swamp.delays(NodeId(1), || Some(NodeId(3))) {
+            assert!(cluster.now() < 10_000, "it keeps up");
+            cluster.pass(1);
+        }
+        cluster.crash(2);
+        if comes_back {
+            cluster.start(2);
+        }
+        let (answer, took) = cluster.timed(0, "SET other:k v");
+        assert!(answer == "+OK\r\n" && took < 1_500, "{answer} after {took} ms");
+    }
 }
 
 /// One after the other, they outlasted the request.

@@ -64,6 +64,8 @@ struct Trial {
     transfers: bool,
     rests: bool,
     changes: bool,
+    /// Whether hosts excuse all whom they hear, rightly or not.
+    excuses: bool,
     /// The term of each committed entry.
     terms: BTreeMap<u64, u64>,
     leaders: BTreeMap<u64, NodeId>,
@@ -128,6 +130,7 @@ impl Trial {
             transfers: seed.is_multiple_of(2),
             rests,
             changes,
+            excuses: false,
             terms: BTreeMap::new(),
             leaders: BTreeMap::new(),
             clock: 0,
@@ -398,6 +401,10 @@ impl Trial {
                     let silent =
                         |peer: &NodeId| self.heard.get(&(*peer, id)).is_some_and(|it| it.1);
                     let without = self.nodes.iter().copied().filter(silent).collect();
+                    if self.excuses {
+                        let peers = self.nodes.iter().copied().filter(|it| !silent(it)).collect();
+                        self.world.offer(id, Request::Excuse { peers });
+                    }
                     self.world.request(id, Request::GoQuiet { without });
                 } else {
                     self.world.deadline(id);
@@ -559,6 +566,16 @@ pub(super) fn run_quiet(seed: u64, faults: bool, planted: Planted) -> Seen {
 pub(super) fn run_all(seed: u64, faults: bool, planted: Planted) -> Seen {
     let rests = seed % 4 < 2;
     Trial::new(seed, Sort { faults, rests, changes: faults }, planted).run(2000)
+}
+
+#[test]
+fn excuses_without_end_cost_neither_a_read_nor_progress() {
+    let mut rests = 0;
+    for seed in 0..200 {
+        let sort = Sort { faults: true, rests: true, changes: seed % 4 == 0 };
+        rests += Trial { excuses: true, ..Trial::new(seed, sort, Planted::NONE) }.run(1000).rests;
+    }
+    assert!(rests > 1000, "{rests}");
 }
 
 #[test]

@@ -127,10 +127,17 @@ impl<P: Protocol> World<P> {
 
     /// Hands a request to a node. False if it is down.
     pub fn request(&mut self, id: NodeId, request: P::Request) -> bool {
-        let Some(host) = self.host(id) else { return false };
-        let taken = host.request(request).is_ok();
+        if self.host(id).is_none() {
+            return false;
+        }
+        let taken = self.offer(id, request);
         self.run(id);
         taken
+    }
+
+    /// The same, but it waits for the node's next turn.
+    pub fn offer(&mut self, id: NodeId, request: P::Request) -> bool {
+        self.host(id).is_some_and(|host| host.request(request).is_ok())
     }
 
     /// Moves a node's clock to its deadline. False if there is none.

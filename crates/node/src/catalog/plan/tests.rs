@@ -171,6 +171,21 @@ fn no_more_is_planned_for_a_node_than_its_disk_holds() {
 }
 
 #[test]
+fn moves_from_a_node_that_leaves_go_side_by_side_only_while_they_are_known_to_be_small() {
+    for (size, expected) in [(Some(0), 32), (Some(5 << 20), 4), (Some(16 << 20), 1), (None, 1)] {
+        let mut catalog = catalog(&[""; 4], 40);
+        catalog.change(Change::Nodes(NodeChange::Leave { node: NodeId(2), heir: None }));
+        let sizes = catalog.partitions().filter_map(|(_, it)| Some((it.group, size?))).collect();
+        let (room, mut begun) = (Room { sizes, ..Room::default() }, 0);
+        while let Some(planned) = catalog.next_move(ALL, &room) {
+            catalog.announce_move(&planned.name, &planned.to);
+            begun += 1;
+        }
+        assert_eq!(begun, expected, "{size:?}");
+    }
+}
+
+#[test]
 fn a_witness_does_not_keep_a_partition_in_the_zone_of_its_leaders() {
     for (zones, change) in [
         (&["e", "e", "w", "w", "t"][..], NodeChange::Balance { wanted: true }),
