@@ -52,6 +52,11 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "the disk of {{ $labels.instance }} does not sync" }
+      - alert: AtollSwamped
+        expr: atoll_swamped == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} cannot keep up with the messages of its peers" }
       - alert: AtollReplicaLags
         expr: atoll_raft_last_index < on (job, keyspace) group_left max by (job, keyspace) (atoll_raft_applied_index offset 2m) unless atoll_damaged == 1
         for: 5m

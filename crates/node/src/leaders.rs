@@ -99,7 +99,7 @@ pub(crate) struct Leaders {
     /// The last that was told how this node fares.
     told: NodeId,
     pub(crate) pulse: Pulse,
-    slow: bool,
+    pub(crate) slow: bool,
     /// For how many intervals it has seemed otherwise.
     doubts: u32,
     /// Groups that were to go, and until when they are left alone.
@@ -405,6 +405,8 @@ impl Node {
         let sharers = 2 * (all.len() as u64 - 1).max(1);
         let mut to_even_out = ((all[&me].leads - fewest) / sharers).max(1);
         let mut moved = 0;
+        // If it hears an heir too late, that is not the heir's fault; and its groups serve little while they stay.
+        let rest = if self.leaders.slow && self.swamp.delays(me, || None) { 1 } else { LEFT_ALONE };
         for id in self.census.led_by(me).collect::<Vec<_>>() {
             if moved == MOST && !self.leaders.resigned {
                 break;
@@ -424,7 +426,7 @@ impl Node {
                 standing.leads = standing.leads.saturating_add_signed(change);
             }
             let replica = group.info.keyspace.replica_on(to).expect("a member");
-            self.leaders.tried.insert(id, now.mono + self.leaders_interval() * LEFT_ALONE);
+            self.leaders.tried.insert(id, now.mono + self.leaders_interval() * rest);
             self.leaders.given.push((id, to));
             self.drive(now, id, Input::Request(raft::Request::Transfer { to: replica }), out);
         }

@@ -1,8 +1,9 @@
 //! A node that cannot keep up with its peers says so, as a router marks packets (RFC 3168).
 //!
 //! `overdue` holds a node back by its own backlog. A faster peer has none, and would send a heartbeat for each group in
-//! each interval, all to be read too late. The way back is free, so the word arrives in time. Whoever has heard it, or
-//! is swamped itself, excuses the silence of the other in all groups (`raft::excuse`), while it hears that node at all.
+//! each interval, all to be read too late. The way back is free, so the word arrives in time. Leaders then excuse
+//! that follower, and it excuses them (`raft::excuse`), while their nodes hear each other at all. A leader's own
+//! backlog excuses nobody: if it cannot keep up, another should lead, and a handover needs answers that are in time.
 //!
 //! Only among many groups: a few say too little to keep a backlog up, and should find a new leader as soon as ever.
 
@@ -56,11 +57,18 @@ impl Node {
         if self.swamp.said.is_empty() {
             return;
         }
-        let is_late = |node: NodeId| {
-            self.swamp.delays(self.identity.node, || Some(node))
-                && self.alive.is_heard(now, node, self.config.election.0)
+        let (me, group) = (self.identity.node, &self.groups[&id]);
+        let is_swamped = |node| self.swamp.said.contains_key(&node);
+        let is_slow = |node| self.leaders.is_slow(node) || node == me && self.leaders.slow;
+        let keeps_leader = self.config.planted.is(Mutant::ExcuseSlowLeader);
+        let is_excused = |node| match group.leader_node().filter(|_| !keeps_leader) {
+            Some(leader) if is_slow(leader) => false,
+            Some(leader) => is_swamped(if leader == me { node } else { me }),
+            None => is_swamped(node) || is_swamped(me),
         };
-        let members = self.groups[&id].info.keyspace.members.iter();
+        let is_late =
+            |node| is_excused(node) && self.alive.is_heard(now, node, self.config.election.0);
+        let members = group.info.keyspace.members.iter();
         let peers: NodeSet = members.filter(|it| is_late(it.1)).map(|it| it.0).collect();
         self.drive(now, id, Input::Request(raft::Request::Excuse { peers }), out);
     }

@@ -6,7 +6,7 @@
 //!
 //! - a leader does not step down for want of such a follower, waits for it in order to rest, and says the same to it
 //!   again only after pauses that double;
-//! - a follower waits another timeout for such a leader, and a candidate for such a voter.
+//! - a follower waits another timeout for such a leader, and a candidate that cannot win without such voters.
 //!
 //! **Liveness.** The reason may be wrong, or not the only one. So each wait ends after [`MOST`] timeouts; and at once
 //! when it is known that nothing is on its way: the leader was started again, another stands, a vote was refused.
@@ -17,7 +17,7 @@
 use crate::state::{Progress, Role};
 use crate::step::Handled;
 use crate::{Ignored, Raft};
-use protocol::{Instant, Mutant, NodeSet};
+use protocol::{Instant, Mutant, NodeId, NodeSet};
 use stdx::Duration;
 
 /// For so many election timeouts in a row a peer is excused.
@@ -90,7 +90,8 @@ impl Raft {
             Role::Follower { leader, .. } => leader.is_some_and(|id| peers.contains(id)),
             Role::PreCandidate { granted } | Role::Candidate { granted } => {
                 let electors = self.configuration().electors();
-                peers.iter().any(|id| electors.contains(id) && !granted.contains(id))
+                let prompt = |id: &NodeId| granted.contains(*id) || !peers.contains(*id);
+                !self.reached(&electors.iter().filter(prompt).chain([self.config.id]).collect())
             }
         };
         let is_endless = self.config.planted.is(Mutant::ExcuseForEver);

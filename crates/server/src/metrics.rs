@@ -179,6 +179,8 @@ fn vitals(registry: &mut Registry, vitals: &Vitals) {
     registry.register("atoll_peer_silent", "1 while the peer is given up for dead", silent);
     let hangs = ConstGauge::new(i64::from(vitals.disk_hangs));
     registry.register("atoll_disk_hangs", "1 while a sync of the log does not return", hangs);
+    let swamped = ConstGauge::new(i64::from(vitals.is_swamped));
+    registry.register("atoll_swamped", "1 while it cannot keep up with its peers", swamped);
 }
 
 fn scrubbed(registry: &mut Registry, scrub: ScrubMetrics) {

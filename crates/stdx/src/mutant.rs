@@ -473,6 +473,8 @@ pub enum Mutant {
     Flood,
     /// raft: a leader whose node cannot keep up is waited for without end.
     ExcuseForEver,
+    /// node: a leader that cannot keep up is excused as a follower would be.
+    ExcuseSlowLeader,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

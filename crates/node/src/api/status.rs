@@ -54,6 +54,8 @@ pub struct Vitals {
     pub answering: Vec<(NodeId, bool)>,
     /// Whether a sync of the log has not returned for four of the longest election timeouts.
     pub disk_hangs: bool,
+    /// Whether it has lately told its peers that it cannot keep up with them.
+    pub is_swamped: bool,
 }
 
 /// Another node, as it is heard here.

@@ -3,7 +3,7 @@
 use crate::catalog::{Handover, Keyspace, Partition, Reshard, listed};
 use crate::state::Node;
 use placement::Slice;
-use stdx::{NodeId, Now};
+use stdx::{NodeId, NodeSet, Now};
 use wire::resp::Reply;
 
 const DISPUTED: &str = "replicas differ and no majority agrees: ATOLL REBUILD the wrong one";
@@ -36,6 +36,7 @@ impl Node {
         ];
         rows.extend(self.astray(keyspace, partition).map(|text| row("zone", text)));
         rows.extend(keyspace.reshard.as_ref().map(|it| row("keys", self.on_their_way(it))));
+        rows.extend(self.down_among(keyspace, partition).map(|nodes| row("down", nodes)));
         if let Some(more) = self.show_quorum(keyspace, partition) {
             rows.extend(more);
         } else if let Some(partition) = partition {
@@ -76,6 +77,14 @@ impl Node {
             true => format!("{first} has no replica in {zone}: NODE REBALANCE moves one there"),
             false => format!("no node stands in {zone}"),
         })
+    }
+
+    /// The nodes that serve one partition, or any, and that gossip has given up.
+    fn down_among(&self, keyspace: &Keyspace, one: Option<&Partition>) -> Option<String> {
+        let shown = one.map_or(&keyspace.partitions[..], core::slice::from_ref);
+        let nodes: NodeSet = shown.iter().flat_map(Partition::serving).map(|it| it.1).collect();
+        let down = nodes.iter().filter(|node| self.is_dead(*node)).map(|node| node.to_string());
+        Some(down.collect::<Vec<_>>().join(" ")).filter(|all| !all.is_empty())
     }
 
     fn state(&self, keyspace: &Keyspace) -> &'static str {

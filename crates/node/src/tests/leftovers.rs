@@ -93,6 +93,26 @@ fn a_split_or_a_move_that_meets_a_drop_says_so() {
 }
 
 #[test]
+fn a_keyspace_shows_which_of_its_nodes_are_down() {
+    let mut three = cluster(&[""; 3], |it| Config { rebalance: false, ..it });
+    three
+        .does("KEYSPACE CREATE q CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2 PARTITIONS 2");
+    three.does("KEYSPACE CREATE k REPLICATION raft N=1");
+    three.says("KEYSPACE MOVE k TO 2");
+    three.comes_to_rest();
+    let shown = |three: &mut Cluster| {
+        let says = |name| three.says(&format!("KEYSPACE SHOW {name}")).contains(" down $1 3 ");
+        ["q", "q/1", "default", "k"].map(says)
+    };
+    three.crash(2);
+    three.pass(5_000);
+    assert_eq!(shown(&mut three), [true, true, true, false]);
+    three.start(2);
+    three.pass(5_000);
+    assert_eq!(shown(&mut three), [false; 4]);
+}
+
+#[test]
 fn many_idle_groups_move_on_as_fast_as_a_busy_one_writes() {
     let mut alone = cluster(&[""], |it| Config { chunk_bytes: 64 << 10, ..it });
     alone.does("KEYSPACE CREATE idle PARTITIONS 256");

@@ -52,6 +52,33 @@ fn fast_nodes_do_not_flood_slow_ones() {
     }
 }
 
+/// On the real binary a node with a twentieth of a core kept its last groups for good, and all clients waited for them.
+#[test]
+fn a_leader_that_cannot_keep_up_is_not_excused() {
+    let left = |bug| {
+        let mut cluster = Cluster::new(3, planted(bug));
+        cluster.pass(3_000);
+        cluster.does("KEYSPACE CREATE many PARTITIONS 600");
+        cluster.pass(3_000);
+        cluster.costs = vec![1_000, 1_000, 400_000];
+        for turn in 0..400 {
+            let keys: Vec<String> =
+                (0..100).map(|it| format!("many:{}", turn * 100 + it)).collect();
+            let conn = ConnId(2 + turn);
+            let del = ["DEL"].into_iter().chain(keys.iter().map(String::as_str));
+            let host = &mut cluster.nodes[turn as usize % 2].as_mut().unwrap().0;
+            host.request(Request::Open { conn, address: "a".into() }).unwrap();
+            let commands = vec![del.map(str::as_bytes).collect()];
+            host.request(Request::Commands { conn, commands }).unwrap();
+            cluster.pass(10);
+        }
+        let led = |n| cluster.core(n).groups().filter(|(_, it)| it.raft.is_leading()).count();
+        602_usize.saturating_sub(led(0) + led(1))
+    };
+    let left = [Planted::NONE, Planted::one(Mutant::ExcuseSlowLeader)].map(left);
+    assert!(left[0] < 10 && left[1] > 50, "{left:?}");
+}
+
 /// Its last word may be that it is swamped; and after a start it is so again, and leads nobody.
 #[test]
 fn a_swamped_leader_that_falls_is_not_waited_for() {
@@ -66,6 +93,8 @@ fn a_swamped_leader_that_falls_is_not_waited_for() {
             assert!(cluster.now() < 10_000, "it keeps up");
             cluster.pass(1);
         }
+        let is_swamped = |n| cluster.core(n).vitals(Now::default()).is_swamped;
+        assert_eq!([0, 2].map(is_swamped), [false, true]);
         cluster.crash(2);
         if comes_back {
             cluster.start(2);

@@ -15,7 +15,7 @@ fn each_change_is_told_once() {
             memory_used,
             memory_limit: 100,
             answering: vec![(peer, answers)],
-            disk_hangs: false,
+            ..Vitals::default()
         };
         assert_eq!(told.news(&vitals), news, "at {memory_used}");
     }
