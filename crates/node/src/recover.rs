@@ -71,8 +71,8 @@ pub(crate) fn rebuild(
     let Start { config, identity, cluster, damage } = start;
     let Sorted { found, moves, base_at, logged, orphans, quorums, compiled, .. } = sorted;
     let others = Others::of(outline);
-    let base_at = others.oldest(base_at);
     let mut node = Node {
+        base_at: others.oldest(base_at),
         config,
         identity,
         cluster,
@@ -118,7 +118,6 @@ pub(crate) fn rebuild(
         gathered: Gathered::default(),
         unasked: BTreeSet::new(),
         awaited: BTreeSet::new(),
-        base_at,
         logged,
         steps: 0,
         overdue: Default::default(),

@@ -182,7 +182,7 @@ impl Node {
         packet: Packet,
         out: &mut Effects<Node>,
     ) {
-        let is_own = from == self.identity.node;
+        let (is_own, planted) = (from == self.identity.node, self.config.planted);
         match packet.content {
             Content::Raft { group, from: sender, to, message } => {
                 self.consensus(now, from, (group, sender, to, message), out);
@@ -201,8 +201,7 @@ impl Node {
                 self.asked_astray(now, group, out);
             }
             Content::Answer { group, number, life, outcome, .. } => {
-                let any = self.config.planted.is(Mutant::AnswerOfEarlierLife);
-                if any || life == self.identity.life {
+                if life == self.identity.life || planted.is(Mutant::AnswerOfEarlierLife) {
                     self.answered(now, from, (group, number), outcome, out);
                 }
             }

@@ -25,6 +25,7 @@ pub(crate) const MOST: u8 = 8;
 
 /// Before a word is repeated that was said `first` and `last`.
 pub(crate) fn pause((first, last): (Instant, Instant), timeout: Duration) -> Duration {
+    assert!(first <= last, "repeated before it was said");
     last.since(first).clamp(timeout, timeout * u32::from(MOST))
 }
 
@@ -99,7 +100,9 @@ impl Raft {
             return Err(Ignored::WrongRole);
         }
         self.excuses = self.excuses.saturating_sub(1);
+        assert!(self.excuses < MOST, "more excuses than it began with");
         self.arm_election(now);
+        assert!(self.deadline > now, "it excuses, and stands at once");
         Ok(())
     }
 

@@ -291,6 +291,7 @@ impl Raft {
 
     /// A follower is excused. If the group waits for it in order to rest, the others rest already, and say nothing.
     pub(crate) fn ask_for_rest_anew(&mut self, now: Instant) {
+        assert!(!self.rest.quiet, "a quiet leader waits for nobody");
         let (Role::Leader(leader), Some((_, since, acked))) =
             (&mut self.role, &mut self.rest.asked)
         else {
