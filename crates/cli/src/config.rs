@@ -56,12 +56,12 @@ pub(crate) struct Config {
     pub(crate) scrub: Option<Duration>,
     /// Zero: off.
     pub(crate) disk_reserve: Option<u64>,
-    pub(crate) snapshot_bytes: u64,
+    pub(crate) snapshot_bytes: Option<u64>,
     pub(crate) test_brake: Option<PathBuf>,
     pub(crate) found_at_once: bool,
     pub(crate) transfer_rate: u64,
-    /// 0: no limit.
-    pub(crate) memory: u64,
+    /// Zero: off.
+    pub(crate) memory: Option<u64>,
     pub(crate) sizes: node::Sizes,
     pub(crate) log_level: Option<Level>,
     pub(crate) log_format: Option<Format>,
@@ -247,11 +247,11 @@ impl Config {
             busy_poll: read.busy_poll,
             scrub: read.scrub,
             disk_reserve: read.disk_reserve,
-            snapshot_bytes: read.snapshot_bytes.unwrap_or(nodes::SNAPSHOT_BYTES),
+            snapshot_bytes: read.snapshot_bytes,
             test_brake: read.test_brake,
             found_at_once: read.found_at_once,
             transfer_rate: read.transfer_rate.unwrap_or(nodes::TRANSFER_RATE),
-            memory: read.memory.unwrap_or(0),
+            memory: read.memory,
             sizes: node::Sizes {
                 split_bytes: read.split_bytes.unwrap_or(0),
                 split_rate: read.split_rate.unwrap_or(0),
@@ -422,8 +422,10 @@ fn large_size(text: &str) -> Option<u64> {
 }
 
 fn memory<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
-    parsed(from, "a size from \"16MiB\" to \"1024GiB\"", |text| {
-        large_size(text).filter(|bytes| (16 << 20..=1024 << 30).contains(bytes))
+    parsed(from, "\"off\", or a size from \"16MiB\" to \"1024GiB\"", |text| match text {
+        "off" => Some(0),
+        _ => large_size(text)
+            .filter(|bytes| (crate::budget::LEAST_MEMORY..=1024 << 30).contains(bytes)),
     })
     .map(Some)
 }

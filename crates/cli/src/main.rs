@@ -20,7 +20,7 @@
 //! | `nodes` | what `dev` and `serve` share: defaults, warnings, waiting for signals |
 //! | `logging` | structured logs on stderr |
 //! | `out` | text for people, on stdout |
-//! | `memory` | the allocator, and how long it keeps what is free |
+//! | `memory`, `budget` | the allocator, and how long it keeps what is free; what fits a container |
 //! | `whole` | files that are there whole or not at all |
 //!
 //! Exit codes: 0 done, 1 failed, 2 the command line is wrong, 74 done but not printed; `check` and `sim` have more of
@@ -30,6 +30,7 @@
 mod args;
 mod backup;
 mod bench;
+mod budget;
 mod certificates;
 mod check;
 mod client;

@@ -1,6 +1,7 @@
 //! `atoll serve`: one node of a cluster of processes.
 
 use crate::args::Serve;
+use crate::budget::{self, Budget};
 use crate::config::{self, Begin, Config};
 use crate::logging::{self, Format, Level};
 use crate::login::Login;
@@ -48,8 +49,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>, user: Option<&Login>) -> Resul
         let TlsFiles { certificate, key, authority, .. } = &tls.files;
         client::speak_tls(authority, Some((certificate, key)))?; // With the seed, which has the same authority.
     }
-    // No more than usual, however long a log the configuration allows: it may never be needed.
-    let log_in_memory = config.snapshot_bytes.min(nodes::SNAPSHOT_BYTES);
+    let touched = budget_of(&config).touched;
     let seed = Seed::of(&config, args.replace, user);
     if args.replace.is_some() && seed.is_none() {
         return Err("--replace is for a node that joins: its configuration has a `seed`".into());
@@ -65,7 +65,7 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>, user: Option<&Login>) -> Resul
     };
     let handle = handle.map_err(|e| e.to_string())?;
     // Only saves time: without a thread to spare, the node does without.
-    let _ = std::thread::Builder::new().spawn(move || memory::touch_ahead(log_in_memory));
+    let _ = std::thread::Builder::new().spawn(move || memory::touch_ahead(touched));
     let Addresses { client, peer, http, etcd } = handle.addresses();
     let [http, etcd] = [http, etcd].map(|address| address.map(tracing::field::display));
     tracing::info!(version = nodes::VERSION, %client, %peer, http, etcd, "started");
@@ -81,7 +81,18 @@ pub(crate) fn run(args: &Serve, begin: Begin<'_>, user: Option<&Login>) -> Resul
     Ok(())
 }
 
+fn budget_of(config: &Config) -> Budget {
+    Budget::new(config.memory, config.snapshot_bytes, budget::limit())
+}
+
 fn advise(config: &Config) {
+    if let Some(limit) = budget::limit() {
+        let budget @ Budget { memory, snapshot_bytes, .. } = budget_of(config);
+        tracing::info!(limit, memory, snapshot_bytes, "its control group limits memory");
+        if budget.is_risky(limit) {
+            tracing::warn!("the kernel may end this node before it refuses writes: lower `memory`");
+        }
+    }
     if let Some(advice) = config.seed.is_none().then(|| nodes::advice(config.join.len())).flatten()
     {
         tracing::warn!("{advice}");
@@ -118,6 +129,7 @@ pub(crate) fn configuration(
 }
 
 pub(crate) fn options(file: Config) -> NodeOptions {
+    let budget = budget_of(&file);
     let member = |m: config::Member| {
         let address = node::Address { peer: m.peer, client: m.client };
         node::Member { node: m.node, address }
@@ -139,9 +151,9 @@ pub(crate) fn options(file: Config) -> NodeOptions {
     };
     config.clients.is_ordered_by_key = file.pipeline_order == config::Order::Key;
     config.max_value = file.max_value;
-    config.snapshot_bytes = file.snapshot_bytes;
+    config.snapshot_bytes = budget.snapshot_bytes;
     config.transfer_rate = file.transfer_rate;
-    config.tables = nodes::tables(file.memory);
+    config.tables = node::TablesConfig { memory: budget.memory, cache: budget.cache };
     config.sizes = file.sizes;
     config.default_contract = file.default_contract;
     let mut options = NodeOptions::new(config, file.dir);

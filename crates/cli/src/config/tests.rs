@@ -125,8 +125,8 @@ fn every_error_names_file_line_key_and_what_was_expected() {
         (
             "http =",
             "memory = \"4MiB\"\nhttp =",
-            "node.toml:6: `memory`: invalid value: string \"4MiB\", expected a size from \"16MiB\" \
-             to \"1024GiB\"",
+            "node.toml:6: `memory`: invalid value: string \"4MiB\", expected \"off\", or a size \
+             from \"16MiB\" to \"1024GiB\"",
         ),
         (
             "\"secret\"",
