@@ -57,6 +57,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} cannot keep up with the messages of its peers" }
+      - alert: AtollNodeSlow
+        expr: max_over_time(atoll_slow[1m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} is much slower than its peers, and lets them lead" }
       - alert: AtollReplicaLags
         expr: atoll_raft_last_index < on (job, keyspace) group_left max by (job, keyspace) (atoll_raft_applied_index offset 2m) unless atoll_damaged == 1
         for: 5m

@@ -2,7 +2,7 @@
 
 mod status;
 
-pub use status::{PeerStatus, ReplicaStatus, Status, Vitals};
+pub use status::{PeerStatus, ReplicaStatus, Slowness, Status, Vitals};
 
 use crate::contract::Contract;
 use crate::gateway::HangUp;
@@ -265,6 +265,15 @@ pub enum Event {
     Disk {
         /// Which of the two.
         hangs: bool,
+    },
+    /// This node has found itself unfit to lead, or no longer.
+    Slowness {
+        /// Why, if it is.
+        is: Option<Slowness>,
+        /// How long it takes.
+        delay: Duration,
+        /// How long the better half of its peers take.
+        usual: Duration,
     },
     /// The disk here has become short of room, or that is over.
     Space {

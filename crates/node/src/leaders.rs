@@ -3,7 +3,7 @@
 //! In every interval ([`Node::place_leaders`]) each node tells [`TOLD`] others, in turn, how it fares ([`Standing`]),
 //! and looks at the groups that it leads. A group goes to another of its nodes if that one is
 //!
-//! 1. better: not slow while this one is; or of the zone that the contract prefers (`ZONE eu`) while this one is not;
+//! 1. better: not `slow` while this one is; or of the zone that the contract prefers (`ZONE eu`) while this one is not;
 //! 2. as good, and leads fewer groups: by two at least, and an eighth, so that nothing comes back for one more or
 //!    less. The catalog, which everybody has, does not count: the leader of an only keyspace never moves for that.
 //!
@@ -13,21 +13,10 @@
 //! and a node that won nothing of what it was given is passed over, twice as long each time: it may reach nobody but
 //! this one. So is one that comes and goes (`flaps`). An operator's word (`chosen`) goes before zone and evenness, and
 //! so does a copy that is made of its keys (`reshard`), for a follower or for a backup.
-//!
-//! **Slow** is measured where it hurts, in the time from a record's being persisted until this node has heard that
-//! it is durable ([`Pulse`]): disk, and a processor that does not keep up, both. A node is slow if that takes longer
-//! than a heartbeat's interval and [`TIMES`] as long as at the best half of its peers, for [`SURE`] intervals in a
-//! row; and is so until it was not for [`HEALED`]. If all disks are slow, nobody is. To write nothing heals nobody: one
-//! in doubt writes a note to find out. An engine of tables that has been silent for an interval counts as
-//! such a disk. One whose clock is wrong counts as slow (`clocks`); so does one whose disk is nearly full (`space`),
-//! and one that is about to be stopped, which hands over all at once ([`Node::resign`]).
-//!
-//! A node that stands still again and again (a quota of processor time, swap) may be quick whenever it looks. It sees
-//! that by its timers, which are late, and adds what a message waits on average for it to run again.
-//! One behind full links sees that the words of all its peers take longer than they did. To be far is not to be slow.
 
 mod chosen;
 mod pulse;
+mod slow;
 mod unfit;
 
 use crate::catalog::CATALOG_GROUP;
@@ -42,18 +31,14 @@ use alloc::collections::BTreeMap;
 use protocol::{Effects, Input};
 use pulse::Pulse;
 use raft::Raft;
+use slow::Verdict;
 use stdx::{Duration, Instant, Mutant, NodeId, Now};
 use wire::wire_struct;
 
 /// So many groups are handed over in an interval at most.
 const MOST: usize = 64;
-/// How many times as long as its peers' a slow node's records take.
-const TIMES: u32 = 4;
-/// After so many intervals in a row a node is slow, or is no more.
-const SURE: u32 = 3;
-const HEALED: u32 = 10;
-/// So often in a heartbeat a slow node looks whether it runs.
-const WATCH: u32 = 5;
+/// And by a node that is slow: a pipeline over many groups waits for the last one that it leads.
+const MOST_IF_SLOW: usize = 256;
 /// So many others are told in an interval: in a large cluster each has its turn in every second one, or third.
 const TOLD: usize = 8;
 /// In intervals: what was heard of a peer holds so long, and a group that would not go is left alone.
@@ -99,9 +84,12 @@ pub(crate) struct Leaders {
     /// The last that was told how this node fares.
     told: NodeId,
     pub(crate) pulse: Pulse,
-    pub(crate) slow: bool,
-    /// For how many intervals it has seemed otherwise.
-    doubts: u32,
+    /// How long it took in the last interval.
+    pub(crate) delay: Duration,
+    slow: Verdict,
+    starved: Verdict,
+    /// It has stood still, and until then looks often whether it does again.
+    watches_until: Instant,
     /// Groups that were to go, and until when they are left alone.
     tried: BTreeMap<GroupId, Instant>,
     /// Who was given which group in the last interval.
@@ -149,19 +137,6 @@ impl Leaders {
     /// Whether a peer has said lately that it leaves, and holds nothing that others may lack.
     pub(crate) fn is_free(&self, node: NodeId) -> bool {
         self.peers.get(&node).is_some_and(|(_, peer)| peer.free)
-    }
-
-    /// Whether this node is slow, now that its records take `delay`.
-    fn judge(&mut self, delay: Duration, floor: Duration) {
-        let mut others: Vec<Duration> = self.peers.values().map(|(_, peer)| peer.delay).collect();
-        others.sort_unstable();
-        // The better half of them: a majority can do without this node.
-        let usual = others.len().checked_sub(1).map(|last| others[last / 2]);
-        let seems = usual.is_some_and(|usual| delay > floor.max(usual.saturating_mul(TIMES)));
-        self.doubts = if seems == self.slow { 0 } else { self.doubts + 1 };
-        if self.doubts >= if self.slow { HEALED } else { SURE } {
-            (self.slow, self.doubts) = (seems, 0);
-        }
     }
 }
 
@@ -238,26 +213,6 @@ impl Node {
         self.timers.set(Timer::Leaders, self.cluster.nodes.had_company().then_some(next));
     }
 
-    /// A turn ends: follows what it has persisted, if it has.
-    pub(crate) fn feel_pulse(&mut self, now: Now, out: &mut Effects<Node>) {
-        if self.leaders.slow {
-            // Who leads nothing has few timers, and would seem healed.
-            self.timers.no_later(Timer::Rounds, now.mono + self.config.heartbeat / WATCH);
-        }
-        let pulse = &mut self.leaders.pulse;
-        pulse.turned(now.mono);
-        pulse.due = self.timers.next().map(|at| at.max(now.mono));
-        let written = out.reached() > core::mem::replace(&mut pulse.reached, out.reached());
-        let due = pulse.sent.is_none() && now.mono.since(pulse.last) >= self.config.heartbeat;
-        // A follower whose disk hangs is soon sent nothing more, perhaps before a pulse was due.
-        let hangs =
-            out.durable() < out.reached() && now.mono.since(pulse.last) > self.config.election.1;
-        if due && (written || hangs) && self.cluster.nodes.had_company() {
-            (pulse.sent, pulse.last) = (Some(now.mono), now.mono);
-            out.send(self.identity.node, self.packet(Content::Synced));
-        }
-    }
-
     /// An interval is over: says how this node fares, and hands over what others should lead.
     pub(crate) fn place_leaders(&mut self, now: Now, out: &mut Effects<Node>) {
         self.place_leaders_on(now);
@@ -270,14 +225,12 @@ impl Node {
         let delay = self.measure(now, out);
         self.see_who_won(now);
         self.renew_fitness(now, out);
-        let (me, planted) = (self.identity.node, self.config.planted);
-        let leads = self.census.led_by(me).filter(|id| *id != CATALOG_GROUP).count() as u64;
+        let me = self.identity.node;
+        let leads = self.leads();
         self.look_at_clocks(now, holds, out);
         self.look_at_rates(now, holds, out);
         self.rates.speaks(now);
-        let slow = self.leaders.slow && !planted.is(Mutant::IgnoreSlowness);
-        let is_short = self.disks.of(me) == crate::Shortage::Writes;
-        let slow = slow || is_short || self.clocks.doubt(now).is_some() || self.leaders.resigned;
+        let slow = self.has_to_go(now) || self.leaders.slowness() == Some(crate::Slowness::Starved);
         let sending = self.sending(&self.leaders.sending, self.leaders_interval());
         self.leaders.sending.clone_from(&sending);
         let (zone, clock) = (self.config.zone.clone(), self.clocks.reading(now));
@@ -301,29 +254,9 @@ impl Node {
         self.hand_out(now, all, out);
     }
 
-    /// How long this node takes, and whether that is slow.
-    fn measure(&mut self, now: Now, out: &mut Effects<Node>) -> Duration {
-        let is_stuck = self
-            .leaders
-            .pulse
-            .sent
-            .is_some_and(|at| now.mono.since(at) > self.leaders_interval() * STUCK);
-        if core::mem::replace(&mut self.leaders.is_stuck, is_stuck) != is_stuck {
-            Node::event(out, crate::Event::Disk { hangs: is_stuck });
-        }
-        let hangs = Some(self.engine.silence(now)).filter(|it| *it >= self.leaders_interval());
-        let is_unheard = self.is_unheard(now, out);
-        self.falls_behind(is_unheard || is_stuck || hangs.is_some() || self.disks.is_tight);
-        let delay = self.leaders.pulse.take(now.mono).max(hangs.unwrap_or_default());
-        let queueing = self.leaders.peers.keys().filter_map(|it| self.rates.queueing(*it)).min();
-        let delay = delay.max(queueing.unwrap_or_default());
-        self.leaders.judge(delay, self.config.heartbeat);
-        let Leaders { slow, doubts, pulse, .. } = &self.leaders;
-        let is_stale = *slow && now.mono.since(pulse.last) >= self.leaders_interval() * HEALED;
-        if (*doubts > 0 || is_stale) && pulse.sent.is_none() && self.level > 0 {
-            self.note(out);
-        }
-        delay
+    /// See [`Standing::leads`].
+    fn leads(&self) -> u64 {
+        self.census.led_by(self.identity.node).filter(|id| *id != CATALOG_GROUP).count() as u64
     }
 
     /// Notes who leads what it was given an interval ago.
@@ -363,7 +296,7 @@ impl Node {
         let answering = |node: &NodeId| self.answers(now, *node) && !self.alive.is_silent(*node);
         let is_due = |node: &NodeId| {
             self.leaders.resigned
-                || self.leaders.slow
+                || self.leaders.slowness().is_some()
                 || self.leaders.missed.get(node).is_none_or(|(_, until)| *until <= now.mono)
         };
         others.filter(answering).filter(is_due).filter_map(fares).collect()
@@ -405,10 +338,9 @@ impl Node {
         let sharers = 2 * (all.len() as u64 - 1).max(1);
         let mut to_even_out = ((all[&me].leads - fewest) / sharers).max(1);
         let mut moved = 0;
-        // If it hears an heir too late, that is not the heir's fault; and its groups serve little while they stay.
-        let rest = if self.leaders.slow && self.swamp.delays(me, || None) { 1 } else { LEFT_ALONE };
+        let most = if self.leaders.slowness().is_some() { MOST_IF_SLOW } else { MOST };
         for id in self.census.led_by(me).collect::<Vec<_>>() {
-            if moved == MOST && !self.leaders.resigned {
+            if moved == most && !self.leaders.resigned {
                 break;
             }
             let group = &self.groups[&id];
@@ -426,10 +358,22 @@ impl Node {
                 standing.leads = standing.leads.saturating_add_signed(change);
             }
             let replica = group.info.keyspace.replica_on(to).expect("a member");
-            self.leaders.tried.insert(id, now.mono + self.leaders_interval() * rest);
+            self.leaders.tried.insert(id, now.mono + self.leaders_interval() * LEFT_ALONE);
             self.leaders.given.push((id, to));
-            self.drive(now, id, Input::Request(raft::Request::Transfer { to: replica }), out);
+            let request = match self.abdicates_for(&all[&to]) {
+                true => raft::Request::Abdicate { to: replica },
+                false => raft::Request::Transfer { to: replica },
+            };
+            self.drive(now, id, Input::Request(request), out);
         }
+    }
+
+    /// Whether an heir that seems late only does so because its answers wait here unread.
+    fn abdicates_for(&self, heir: &Standing) -> bool {
+        self.leaders.slowness().is_some()
+            && self.swamp.delays(self.identity.node, || None)
+            && !heir.slow
+            && !self.config.planted.is(Mutant::AwaitHeir)
     }
 
     /// Votes wait for disks: where half of them hang, a handover would end reads as well.
@@ -459,19 +403,21 @@ impl Node {
             let standing = all.get(node).filter(|_| *node != me)?;
             let will_do =
                 !self.alive.is_on_probation(now, *node) && (mine.slow || !is_unsteady(*node));
-            (will_do && group.raft.could_lead(now.mono, *replica)).then_some((*node, standing))
+            let is_level = group.raft.could_lead(now.mono, *replica);
+            let may_be = self.abdicates_for(standing) && group.raft.could_succeed(*replica);
+            (will_do && (is_level || may_be)).then_some((*node, standing, is_level))
         });
         // Who has to go cannot wait for one that has missed. Of equals the first.
-        let (to, best) = able.min_by_key(|(node, standing)| {
+        let (to, best, _) = able.min_by_key(|(node, standing, is_level)| {
             let is_urgent = mine.slow && !planted.is(Mutant::HeirInQuarantine);
             let misses = if is_urgent { self.misses_of(now, *node) } else { 0 };
-            let misses = (misses, is_unsteady(*node));
+            let misses = (!is_level, misses, is_unsteady(*node));
             (standing.slow, misses, core::cmp::Reverse(fitness(standing)), standing.leads, *node)
         })?;
         if self.leaders.resigned {
             return Some((to, true)); // Any is better than none; and one may seem slow only by its own last stop.
         }
-        if self.leaders.slow && !self.could_elect(group, mine) {
+        if self.leaders.slowness().is_some() && !self.could_elect(group, mine) {
             return None;
         }
         if group.is_in_doubt() {
@@ -483,7 +429,7 @@ impl Node {
             || group.fetched_since().is_some();
         let is_copied = is_copied && !planted.is(Mutant::UprootCopy);
         let stays = group.chosen || self.is_new_leader(now, group) || is_copied;
-        if stays && !mine.slow && !planted.is(Mutant::OverruleOperator) {
+        if stays && !self.has_to_go(now) && !planted.is(Mutant::OverruleOperator) {
             return None;
         }
         if fitness(best) != fitness(mine) {

@@ -137,7 +137,7 @@ mod witness;
 
 pub use api::{
     Address, CROWD, ClientsConfig, Config, ConnId, Detector, Event, Member, Neighbours, Output,
-    PeerStatus, ReplicaStatus, Request, Status, TablesConfig, Vitals,
+    PeerStatus, ReplicaStatus, Request, Slowness, Status, TablesConfig, Vitals,
 };
 pub use backup::{Export, Place, VOUCHED};
 pub use catalog::{

@@ -222,6 +222,8 @@ impl Node {
             memory_limit: self.config.tables.memory,
             answering: others.map(|node| (node, self.answers(now, node))).collect(),
             disk_hangs: self.leaders.is_stuck,
+            delay: self.leaders.delay,
+            slowness: self.leaders.slowness(),
             is_swamped: self.swamp.delays(self.identity.node, || None),
         }
     }

@@ -59,7 +59,8 @@ impl Node {
         }
         let (me, group) = (self.identity.node, &self.groups[&id]);
         let is_swamped = |node| self.swamp.said.contains_key(&node);
-        let is_slow = |node| self.leaders.is_slow(node) || node == me && self.leaders.slow;
+        let is_slow =
+            |node| self.leaders.is_slow(node) || node == me && self.leaders.slowness().is_some();
         let keeps_leader = self.config.planted.is(Mutant::ExcuseSlowLeader);
         let is_excused = |node| match group.leader_node().filter(|_| !keeps_leader) {
             Some(leader) if is_slow(leader) => false,

@@ -71,6 +71,7 @@ mod slices;
 mod slow;
 mod space;
 mod stalls;
+mod starved;
 mod steps;
 mod storms;
 mod sweep;

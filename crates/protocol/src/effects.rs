@@ -11,6 +11,7 @@ pub struct Effects<P: Protocol> {
     pub(crate) durable: Position,
     pub(crate) unwritten: usize,
     pub(crate) unheard: usize,
+    pub(crate) worked: Option<stdx::Duration>,
     pub(crate) links: Vec<(NodeId, Link)>,
     pub(crate) records: Vec<P::Record>,
     pub(crate) sends: Vec<(Position, NodeId, P::Message)>,
@@ -54,6 +55,7 @@ impl<P: Protocol> Effects<P> {
             durable: Position(0),
             unwritten: 0,
             unheard: 0,
+            worked: None,
             links: Vec::new(),
             records: Vec::new(),
             sends: Vec::new(),
@@ -83,6 +85,11 @@ impl<P: Protocol> Effects<P> {
     /// At a deadline: how many messages of peers wait for later turns. Always 0 for a core within another.
     pub fn unheard(&self) -> usize {
         self.unheard
+    }
+
+    /// The processor time that all turns so far have taken, if the machine tells. Never for a core within another.
+    pub fn worked(&self) -> Option<stdx::Duration> {
+        self.worked
     }
 
     /// The link to a peer as it was before this turn, if the machine tells. Never for a core within another.

@@ -142,6 +142,11 @@ impl<P: Protocol> Host<P> {
         self.heard.clone()
     }
 
+    /// How much processor time the thread of the turns has had: for [`Effects::worked`], until this is called again.
+    pub fn tell_work(&mut self, worked: stdx::Duration) {
+        self.effects.worked = Some(worked);
+    }
+
     /// How far all links have come: for [`Effects::link`], until this is called again.
     pub fn tell_links(&mut self, links: impl IntoIterator<Item = (NodeId, Link)>) {
         self.effects.links.clear();

@@ -154,6 +154,11 @@ impl Progress {
         (self.flow, self.has_gap) = (Flow::Probe { next, asked: Some(Instant(0)) }, false);
     }
 
+    /// Whether it holds the log up to `index`, or will unless something is lost.
+    pub(crate) fn was_sent(&self, index: u64) -> bool {
+        matches!(self.flow, Flow::Replicate { next, .. } if next > index)
+    }
+
     /// Whether entries or a chunk are on their way to it.
     pub(crate) fn awaits_answer(&self) -> bool {
         match &self.flow {

@@ -4,8 +4,11 @@
 //! Four roads lead here: the host asks for it ([`crate::Request::Transfer`]), this replica should not lead (its host
 //! says so, or its configuration has removed it: it then stops leading in any case), a voter of a higher priority
 //! has caught up, and this replica only stands in (`witness`).
+//!
+//! A leader that cannot keep up would wait for an answer that lies in its own backlog, and so stay for the very reason
+//! for which it should go. It tells the target right behind the last entry ([`crate::Request::Abdicate`]).
 
-use crate::state::{Flow, Handover, Progress, Role};
+use crate::state::{Flow, Handover, Leader, Progress, Role};
 use crate::step::Handled;
 use crate::{Ignored, Message, Raft};
 use core::cmp::Reverse;
@@ -36,6 +39,22 @@ impl Raft {
         Ok(())
     }
 
+    /// The link keeps its order, so the target will hold the log when it is told. If not, it may lose, and the group
+    /// is without a leader for a timeout: no vote is given for less than usual.
+    pub(crate) fn on_abdicate(
+        &mut self,
+        now: Instant,
+        to: NodeId,
+        out: &mut Effects<Raft>,
+    ) -> Handled {
+        self.on_transfer(now, to, out)?;
+        assert!(self.is_handing_over(), "it abdicates, and takes proposals");
+        if self.has_sent_all(to) {
+            self.tell_to_stand(now, out);
+        }
+        Ok(())
+    }
+
     /// Whether leadership may go to `id` at all.
     pub(crate) fn is_heir(&self, id: NodeId) -> bool {
         let would = !self.is_witness(id) && !self.shuns(id);
@@ -62,12 +81,29 @@ impl Raft {
     /// nothing else is handed over.
     pub fn could_lead(&self, now: Instant, to: NodeId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        let open = leader.handover.is_none() && self.commit >= leader.noop && self.is_settled();
         // Who is quiet holds all there is.
         let level = self.is_quiet()
             || self.is_caught_up(now, to)
             || leader.followers.get(&to).is_some_and(|it| self.keeps_pace(it, now));
-        open && self.is_heir(to) && level && !self.is_absent(to)
+        level && self.is_open_to(to)
+    }
+
+    /// The same for [`crate::Request::Abdicate`]: a voter that was sent all there is, whatever it has answered.
+    pub fn could_succeed(&self, to: NodeId) -> bool {
+        self.has_sent_all(to) && self.is_open_to(to)
+    }
+
+    fn is_open_to(&self, to: NodeId) -> bool {
+        let is_free = |it: &Leader| it.handover.is_none() && self.commit >= it.noop;
+        self.leads().is_some_and(is_free)
+            && self.is_settled()
+            && self.is_heir(to)
+            && !self.is_absent(to)
+    }
+
+    fn has_sent_all(&self, to: NodeId) -> bool {
+        let progress = self.leads().and_then(|leader| leader.followers.get(&to));
+        progress.is_some_and(|it| it.was_sent(self.log.last().index))
     }
 
     /// Whether a follower is near and holds what is committed: if it is late, so are the others.
@@ -77,7 +113,7 @@ impl Raft {
 
     /// Whether a follower answers, and was sent all there is.
     fn is_near(&self, progress: &Progress, now: Instant) -> bool {
-        matches!(progress.flow, Flow::Replicate { next, .. } if next > self.log.last().index)
+        progress.was_sent(self.log.last().index)
             && now.since(progress.heard) < self.config.election.1
     }
 
@@ -138,16 +174,19 @@ impl Raft {
 
     /// Tells the target to stand, once it holds all that this leader has.
     pub(crate) fn hand_over(&mut self, now: Instant, out: &mut Effects<Raft>) {
-        let (term, last) = (self.term, self.log.last().index);
-        let hasty = self.config.planted.is(Mutant::TransferWithoutLog);
-        let until = now + self.config.election.0;
-        let Ok(leader) = self.leader_mut() else { return };
-        let Some(handover) = &mut leader.handover else { return };
-        let matched = leader.followers.get(&handover.to).map_or(0, |progress| progress.matched);
-        if handover.told || (matched < last && !hasty) {
-            return;
+        let Some(Leader { handover: Some(handover), followers, .. }) = self.leads() else { return };
+        let matched = followers.get(&handover.to).map_or(0, |progress| progress.matched);
+        assert!(matched <= self.log.last().index, "a follower is ahead of its leader");
+        if matched == self.log.last().index || self.config.planted.is(Mutant::TransferWithoutLog) {
+            self.tell_to_stand(now, out);
         }
-        assert!(matched <= last, "a follower is ahead of its leader");
+    }
+
+    /// Once in a handover.
+    fn tell_to_stand(&mut self, now: Instant, out: &mut Effects<Raft>) {
+        let (term, until) = (self.term, now + self.config.election.0);
+        let handover = self.leader_mut().ok().and_then(|leader| leader.handover.as_mut());
+        let Some(handover) = handover.filter(|it| !it.told) else { return };
         let to = handover.to;
         (handover.told, handover.until) = (true, until);
         // The voters will elect another though they hear this one. For the whole term, also if the transfer is

@@ -136,6 +136,11 @@ pub enum Request {
         /// Who shall lead.
         to: NodeId,
     },
+    /// The same, by a host that hears answers late: a target that was sent the whole log is told at once.
+    Abdicate {
+        /// Who shall lead.
+        to: NodeId,
+    },
     /// This replica should not lead: its disk crawls, or fails. Hands over to the best follower if there is one, and
     /// leads no more when that is over in any case. For a while it counts as of no priority.
     StepDown,

@@ -204,9 +204,8 @@ impl Raft {
             }
             PeerDown { peer } if !self.reached(&without(*peer)) => Alarm::Wake,
             PeerUp { .. } if !self.config.planted.is(Mutant::PeerUpUnheard) => Alarm::Wake,
-            Propose { .. } | Change { .. } | Request::Transfer { .. } | Request::StepDown => {
-                Alarm::Wake
-            }
+            Propose { .. } | Change { .. } => Alarm::Wake,
+            Request::Transfer { .. } | Request::Abdicate { .. } | Request::StepDown => Alarm::Wake,
             _ => Alarm::None,
         }
     }

@@ -80,6 +80,7 @@ impl Raft {
                 self.on_change(now, context, voters, learners, out)
             }
             Request::Transfer { to } => self.on_transfer(now, to, out),
+            Request::Abdicate { to } => self.on_abdicate(now, to, out),
             Request::StepDown => self.on_step_down(now, out),
             Request::Unreachable { peer } => self.on_unreachable(peer),
         }

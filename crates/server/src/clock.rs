@@ -29,6 +29,12 @@ pub(crate) fn mono() -> Instant {
     Instant(seconds * 1_000_000_000 + nanos)
 }
 
+/// How much processor time this thread has had.
+pub(crate) fn worked() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    time.try_into().expect("processor time is not negative")
+}
+
 /// What time it is on a machine whose wall clock is off by `error` at most.
 pub(crate) fn within(error: Duration) -> Now {
     Now { wall_error: error, ..now() }

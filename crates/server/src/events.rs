@@ -1,7 +1,7 @@
 //! What a node tells its operator, as lines of the log.
 
-use node::{Event, Shortage};
-use stdx::NodeId;
+use node::{Event, Shortage, Slowness};
+use stdx::{Duration, NodeId};
 use tracing::{error, info, warn};
 
 /// Says what happened to whoever reads the log.
@@ -57,6 +57,7 @@ pub(crate) fn report(event: Event) {
         Event::Unsplit { partition, reason } => warn!(partition, reason, "too large, not split"),
         Event::Disk { hangs: true } => error!("the disk hangs: nothing becomes durable here"),
         Event::Disk { hangs: false } => warn!("the disk syncs again"),
+        Event::Slowness { is, delay, usual } => slowness(is, delay, usual),
         Event::Space { shortage, free, wanted } => space(shortage, free, wanted),
         Event::Clock { ahead_ms } => clock(ahead_ms),
         Event::ClockRate { node, faster_ppm } => clock_rate(node, faster_ppm),
@@ -97,6 +98,19 @@ fn copy_ended(keyspace: &str) {
         "no disk space for what is written during a transfer or backup, which is given up; if that goes on, raise \
          `transfer-rate` or add space"
     );
+}
+
+fn slowness(is: Option<Slowness>, delay: Duration, usual: Duration) {
+    let (delay_ms, peers_ms) = (delay.as_millis(), usual.as_millis());
+    match is {
+        Some(Slowness::Starved) => {
+            warn!(delay_ms, peers_ms, "its machine often does not let this node run: others lead");
+        }
+        Some(Slowness::Slow) => {
+            warn!(delay_ms, peers_ms, "the disk, processor or links here are slow: others lead");
+        }
+        None => warn!(delay_ms, peers_ms, "this node keeps up again, and may lead"),
+    }
 }
 
 fn space(shortage: Shortage, free: u64, wanted: u64) {

@@ -181,6 +181,14 @@ fn vitals(registry: &mut Registry, vitals: &Vitals) {
     registry.register("atoll_disk_hangs", "1 while a sync of the log does not return", hangs);
     let swamped = ConstGauge::new(i64::from(vitals.is_swamped));
     registry.register("atoll_swamped", "1 while it cannot keep up with its peers", swamped);
+    let help = "How long its records take to be durable, or messages wait for it";
+    registry.register("atoll_delay_seconds", help, ConstGauge::new(vitals.delay.as_secs_f64()));
+    let slow = ConstGauge::new(match vitals.slowness {
+        None => 0_i64,
+        Some(node::Slowness::Starved) => 1,
+        Some(node::Slowness::Slow) => 2,
+    });
+    registry.register("atoll_slow", "It lets others lead: 1 while starved, 2 while slow", slow);
 }
 
 fn scrubbed(registry: &mut Registry, scrub: ScrubMetrics) {

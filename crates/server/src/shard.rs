@@ -20,7 +20,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::rc::Rc;
-use stdx::{Duration, NodeId, Now, Numbered, Position};
+use stdx::{Duration, Instant, NodeId, Now, Numbered, Position};
 use storage::Answer;
 use tokio::sync::{Notify, mpsc, watch};
 use wire::Batch;
@@ -34,6 +34,8 @@ const TURN: Duration = Duration::from_millis(20);
 /// Nor does a round write to more clients after so many bytes: the kernel copies them on this thread. No fewer than
 /// the node tells its listeners in a turn (`node::gateway::fan_out`).
 const WRITE_BYTES: usize = 16 << 20;
+/// The thread's processor time costs a system call: it is read no more often.
+const TELL_WORK: Duration = Duration::from_millis(2);
 
 /// Nodes that stop together: each holds a receiver until it has drained.
 pub(crate) type Company = (watch::Sender<()>, watch::Receiver<()>);
@@ -190,6 +192,7 @@ pub(crate) struct Turns<P: Protocol> {
     release: Option<Position>,
     progress: Progress,
     told_ready: bool,
+    told_work: Instant,
     alarm: Alarm,
     courtesy: Courtesy,
     poll: BusyPoll,
@@ -215,6 +218,7 @@ impl<P: Served> Turns<P> {
             release: None,
             progress,
             told_ready: false,
+            told_work: Instant::default(),
             alarm: Alarm::new(),
             courtesy: Courtesy::default(),
             poll,
@@ -307,6 +311,10 @@ impl<P: Served> Turns<P> {
         let due = host.deadline().is_some_and(|at| at <= begun);
         if due || host.ready() {
             self.shard.links.tell(&mut host);
+            if begun.since(self.told_work) >= TELL_WORK {
+                self.told_work = begun;
+                host.tell_work(clock::worked());
+            }
             let mut has_time = || clock::mono() < begun + TURN;
             host.turn_while(
                 &mut || clock::within(self.clock_error),

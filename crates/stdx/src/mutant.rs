@@ -475,6 +475,14 @@ pub enum Mutant {
     ExcuseForEver,
     /// node: a leader that cannot keep up is excused as a follower would be.
     ExcuseSlowLeader,
+    /// node: one that its machine often does not let run leads on, unless it is slow as well.
+    IgnoreStarvation,
+    /// node: one that is slow only while it leads is taken for healed as soon as the first time.
+    ForgetRelapses,
+    /// node: one that leads much finds itself starved beside a peer that leads nothing.
+    EnvyIdlePeers,
+    /// node: a leader that cannot keep up waits for its heir's answer, which lies in its own backlog.
+    AwaitHeir,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

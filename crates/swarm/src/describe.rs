@@ -214,6 +214,8 @@ pub(crate) fn told(node: NodeId, event: &Event) -> String {
         Event::SlowListener { client, bytes } => {
             format!("closes {client}, which has {bytes} published bytes to read")
         }
+        Event::Slowness { is: Some(_), .. } => "finds itself slow".into(),
+        Event::Slowness { is: None, .. } => "keeps up again".into(),
         Event::MessagesLost => "loses messages that other nodes have published".into(),
     }
 }

@@ -122,6 +122,7 @@ impl Run<'_> {
             | Told::CopyEnded { .. }
             | Told::Unspooled { .. }
             | Told::Unsplit { .. }
+            | Told::Slowness { .. }
             | Told::WitnessFull { .. } => {}
         }
         Ok(())

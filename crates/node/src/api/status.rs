@@ -56,6 +56,19 @@ pub struct Vitals {
     pub disk_hangs: bool,
     /// Whether it has lately told its peers that it cannot keep up with them.
     pub is_swamped: bool,
+    /// How long its records took lately to be durable, or messages waited for it. Not measured while it is alone.
+    pub delay: Duration,
+    /// Why it lets others lead for that, if it does.
+    pub slowness: Option<Slowness>,
+}
+
+/// How a node falls short of its peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Slowness {
+    /// Its machine often does not let it run.
+    Starved,
+    /// It takes longer than a heartbeat's interval: for its disk, its processor or its links.
+    Slow,
 }
 
 /// Another node, as it is heard here.

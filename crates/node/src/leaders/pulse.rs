@@ -17,9 +17,12 @@ pub(crate) struct Pulse {
     mean: Duration,
     /// When the next turn is due at the latest.
     pub(super) due: Option<Instant>,
-    /// In this interval: when it began, and the sum of the squares of the microseconds by which turns were late.
+    /// What the machine has said of the node's work at the last turn.
+    worked: Option<Duration>,
+    /// In this interval: when it began, by how much turns were late, and by how much without working.
     since: Instant,
-    stalls: u128,
+    late: Stalls,
+    stood: Stalls,
 }
 
 impl Pulse {
@@ -30,23 +33,41 @@ impl Pulse {
         self.sum += now.mono.since(sent);
     }
 
-    /// How long it took in this interval, or when something was last written.
-    pub(super) fn take(&mut self, now: Instant) -> Duration {
+    /// How long it took in this interval, or when something was last written; and how much of that it stood still.
+    pub(super) fn take(&mut self, now: Instant, worked: Option<Duration>) -> (Duration, Duration) {
         let (count, sum) = (core::mem::take(&mut self.count), core::mem::take(&mut self.sum));
         self.mean = sum.checked_div(count).unwrap_or(self.mean);
-        self.sent.map_or(self.mean, |sent| self.mean.max(now.since(sent))) + self.take_stalls(now)
+        let durable = self.sent.map_or(self.mean, |sent| self.mean.max(now.since(sent)));
+        self.turned(now, worked);
+        let interval = now.since(core::mem::replace(&mut self.since, now));
+        (durable + self.late.take(interval), self.stood.take(interval))
     }
 
-    /// A turn has come.
-    pub(super) fn turned(&mut self, now: Instant) {
-        self.stalls += self.due.take().map_or(0, |due| now.since(due).as_micros().pow(2));
+    /// A turn has come, and the node has `worked` so long in all. Answers by how much it is late for another reason
+    /// than that: by nothing, if the machine does not tell.
+    pub(super) fn turned(&mut self, now: Instant, worked: Option<Duration>) -> Duration {
+        let late = self.due.take().map_or(Duration::ZERO, |due| now.since(due));
+        let before = core::mem::replace(&mut self.worked, worked);
+        let work = worked.zip(before).map_or(late, |(all, before)| all.saturating_sub(before));
+        let stood = late.saturating_sub(work);
+        self.late.add(late);
+        self.stood.add(stood);
+        stood
+    }
+}
+
+/// The sum of the squares of their microseconds.
+#[derive(Clone, Debug, Default)]
+struct Stalls(u128);
+
+impl Stalls {
+    fn add(&mut self, stall: Duration) {
+        self.0 += stall.as_micros().pow(2);
     }
 
     /// The mean residual time: a stall is met in proportion to its length, and half of it is left then.
-    fn take_stalls(&mut self, now: Instant) -> Duration {
-        self.turned(now);
-        let interval = now.since(core::mem::replace(&mut self.since, now)).as_micros();
-        let mean = core::mem::take(&mut self.stalls).checked_div(2 * interval).unwrap_or(0);
+    fn take(&mut self, interval: Duration) -> Duration {
+        let mean = core::mem::take(&mut self.0).checked_div(2 * interval.as_micros()).unwrap_or(0);
         Duration::from_micros(u64::try_from(mean).expect("less than the interval"))
     }
 }

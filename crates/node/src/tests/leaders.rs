@@ -36,6 +36,8 @@ pub(super) struct Cluster {
     pub(super) narrow: BTreeMap<(NodeId, NodeId), narrow::Narrow>,
     /// A node that gets no turns.
     pub(super) stands: Option<usize>,
+    /// The milliseconds of processor time that each is told to have had, if they are told.
+    pub(super) worked: Vec<u64>,
     /// So many nanoseconds a node works for each input and each packet that it sends; and what each has yet to work.
     pub(super) costs: Vec<u64>,
     owed: Vec<u64>,
@@ -78,6 +80,7 @@ impl Cluster {
             late: VecDeque::new(),
             narrow: BTreeMap::new(),
             stands: None,
+            worked: Vec::new(),
             costs: vec![0; size],
             owed: vec![0; size],
             heard: vec![String::new(); size],
@@ -164,6 +167,7 @@ impl Cluster {
         let Some((host, log)) = &mut self.nodes[n] else { return };
         let own = self.narrow.iter().filter(|(ends, it)| ends.0.0 == n as u64 + 1 && !it.is_untold);
         host.tell_links(own.map(|((_, to), it)| (*to, it.bytes)));
+        self.worked.get(n).into_iter().for_each(|it| host.tell_work(Duration::from_millis(*it)));
         let mut actions = VecDeque::new();
         if self.writes[n].as_ref().is_some_and(|(ends, _)| *ends <= self.now) {
             let (_, batch) = self.writes[n].take().unwrap();

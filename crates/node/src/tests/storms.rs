@@ -52,31 +52,41 @@ fn fast_nodes_do_not_flood_slow_ones() {
     }
 }
 
+/// How many of 200 groups are left with a node that pays `cost`, after so many `turns` of 10 ms with so many `writes`.
+fn left_with_a_slow_leader(bug: Planted, cost: u64, (turns, writes): (u64, u64)) -> usize {
+    let mut cluster = Cluster::new(3, planted(bug));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE many PARTITIONS 600");
+    cluster.pass(3_000);
+    cluster.costs = vec![1_000, 1_000, cost];
+    for turn in 0..turns {
+        let keys: Vec<String> = (0..writes).map(|it| format!("many:{}", turn * 100 + it)).collect();
+        let conn = ConnId(2 + turn);
+        let del = ["DEL"].into_iter().chain(keys.iter().map(String::as_str));
+        let host = &mut cluster.nodes[turn as usize % 2].as_mut().unwrap().0;
+        host.request(Request::Open { conn, address: "a".into() }).unwrap();
+        let commands = vec![del.map(str::as_bytes).collect()];
+        host.request(Request::Commands { conn, commands }).unwrap();
+        cluster.pass(10);
+    }
+    let led = |n| cluster.core(n).groups().filter(|(_, it)| it.raft.is_leading()).count();
+    602_usize.saturating_sub(led(0) + led(1))
+}
+
 /// On the real binary a node with a twentieth of a core kept its last groups for good, and all clients waited for them.
 #[test]
 fn a_leader_that_cannot_keep_up_is_not_excused() {
-    let left = |bug| {
-        let mut cluster = Cluster::new(3, planted(bug));
-        cluster.pass(3_000);
-        cluster.does("KEYSPACE CREATE many PARTITIONS 600");
-        cluster.pass(3_000);
-        cluster.costs = vec![1_000, 1_000, 400_000];
-        for turn in 0..400 {
-            let keys: Vec<String> =
-                (0..100).map(|it| format!("many:{}", turn * 100 + it)).collect();
-            let conn = ConnId(2 + turn);
-            let del = ["DEL"].into_iter().chain(keys.iter().map(String::as_str));
-            let host = &mut cluster.nodes[turn as usize % 2].as_mut().unwrap().0;
-            host.request(Request::Open { conn, address: "a".into() }).unwrap();
-            let commands = vec![del.map(str::as_bytes).collect()];
-            host.request(Request::Commands { conn, commands }).unwrap();
-            cluster.pass(10);
-        }
-        let led = |n| cluster.core(n).groups().filter(|(_, it)| it.raft.is_leading()).count();
-        602_usize.saturating_sub(led(0) + led(1))
-    };
-    let left = [Planted::NONE, Planted::one(Mutant::ExcuseSlowLeader)].map(left);
+    let bugs = [Planted::NONE, Planted::one(Mutant::ExcuseSlowLeader)];
+    let left = bugs.map(|bug| left_with_a_slow_leader(bug, 400_000, (400, 100)));
     assert!(left[0] < 10 && left[1] > 50, "{left:?}");
+}
+
+/// It is just quick enough to send heartbeats, so nobody stands against it.
+#[test]
+fn a_leader_that_cannot_keep_up_does_not_wait_to_hear_its_heir() {
+    let bugs = [Planted::NONE, Planted::one(Mutant::AwaitHeir)];
+    let left = bugs.map(|bug| left_with_a_slow_leader(bug, 100_000, (600, 20)));
+    assert!(left[0] == 0 && left[1] > 50, "{left:?}");
 }
 
 /// Its last word may be that it is swamped; and after a start it is so again, and leads nobody.

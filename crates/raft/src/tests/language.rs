@@ -139,6 +139,7 @@ impl Language for Words {
                 Request::Change { context: 0, voters, learners }
             }
             ["transfer", to] => Request::Transfer { to: NodeId(number(to)?) },
+            ["abdicate", to] => Request::Abdicate { to: NodeId(number(to)?) },
             ["step-down"] => Request::StepDown,
             ["compact", upto, of @ ..] => Request::Compact { mark: mark(nodes, upto, of)? },
             ["installed", upto, of @ ..] => Request::Installed { mark: mark(nodes, upto, of)? },

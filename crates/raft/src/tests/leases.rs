@@ -66,6 +66,8 @@ struct Trial {
     changes: bool,
     /// Whether hosts excuse all whom they hear, rightly or not.
     excuses: bool,
+    /// Whether leaders do not wait for their heirs.
+    abdicates: bool,
     /// The term of each committed entry.
     terms: BTreeMap<u64, u64>,
     leaders: BTreeMap<u64, NodeId>,
@@ -131,6 +133,7 @@ impl Trial {
             rests,
             changes,
             excuses: false,
+            abdicates: false,
             terms: BTreeMap::new(),
             leaders: BTreeMap::new(),
             clock: 0,
@@ -439,7 +442,9 @@ impl Trial {
         }
         if self.faults && self.transfers && self.prng.chance(1, 10) {
             let to = *self.prng.pick(&self.nodes);
-            self.world.request(node, Request::Transfer { to });
+            let request =
+                if self.abdicates { Request::Abdicate { to } } else { Request::Transfer { to } };
+            self.world.request(node, request);
             return;
         }
         self.read(node);
@@ -576,6 +581,18 @@ fn excuses_without_end_cost_neither_a_read_nor_progress() {
         rests += Trial { excuses: true, ..Trial::new(seed, sort, Planted::NONE) }.run(1000).rests;
     }
     assert!(rests > 1000, "{rests}");
+}
+
+/// Here messages are lost and overtake each other, so heirs are told without the log.
+#[test]
+fn abdications_cost_neither_a_read_nor_progress() {
+    let mut leased = 0;
+    for seed in 0..200 {
+        let sort = Sort { faults: true, rests: true, changes: seed % 4 == 0 };
+        let trial = Trial::new(seed, sort, Planted::NONE);
+        leased += Trial { transfers: true, abdicates: true, ..trial }.run(1000).leased;
+    }
+    assert!(leased > 500, "{leased}");
 }
 
 #[test]
