@@ -178,3 +178,29 @@ fn the_cache_yields_to_tables_in_memory_and_grows_again() {
     trio.does(&["SET k0 more", "FLUSHDB"]);
     assert!(churn(&mut trio) > 30_000);
 }
+
+#[test]
+fn what_waits_for_the_engine_is_bounded_by_the_cache_that_is_left() {
+    let tables = TablesConfig { memory: 100_000, cache: 50_000 };
+    let mut trio = Trio::with(1 << 20, |n| Config { tables, misses: (0, 1), ..config(n) });
+    trio.turns(3_000);
+    trio.does(&["KEYSPACE CREATE d TABLE disk"]);
+    let set = |key: String| format!("SET {key} {}", "v".repeat(500));
+    (0..120).for_each(|i| _ = trio.run(0, 1, &[&set(format!("k{i}"))]));
+    let group = trio.nodes[0].0.core().catalog().get("d").unwrap().partitions[0].group;
+    let n = trio.follower(group);
+    let cached = |trio: &Trio| trio.nodes[n].0.core().groups[&group].cached;
+    let mut most = 0;
+    for i in 0..150 {
+        // The engine loads, and never says that it has written.
+        let line = set(format!("d:{i}"));
+        trio.commands(trio.leader(group), 1, &[&line]);
+        for _ in 0..20 {
+            trio.turn();
+            trio.engines[n].1.retain(|(_, it)| !matches!(it, Answer::Written { .. }));
+            most = cached(&trio).max(most);
+        }
+    }
+    let kept = trio.nodes[n].0.core().cache_kept();
+    assert!(kept <= 25_000 && (kept / 2..kept + 2_000).contains(&most), "{most} of {kept}");
+}

@@ -261,3 +261,19 @@ fn two_thousand_groups_rest_as_cheaply_as_ten_and_share_their_syncs() {
     assert_eq!(cluster.heard[0].matches("+OK").count(), 200);
     assert!(cluster.syncs <= 12, "{} syncs for 600 entries", cluster.syncs);
 }
+
+#[test]
+fn a_declaration_that_is_refused_fences_no_further_keyspace() {
+    let mut trio = Trio::new();
+    trio.does(&["KEYSPACE CREATE shop", "SET taken:1 v", "SELECT shop", "SET user:1 x"]);
+    let shop = trio.nodes[0].0.core().catalog().get("shop").unwrap().partitions[0].group;
+    let mut logged = |line: &str| {
+        let last = |trio: &Trio| trio.nodes[0].0.core().groups[&shop].raft.last_index();
+        let before = last(&trio);
+        let said = trio.run(0, 1, &[line]);
+        trio.turns(500);
+        (said.starts_with('+'), last(&trio) > before)
+    };
+    assert_eq!(logged("KEYSPACE CREATE taken"), (false, false));
+    assert_eq!(logged("KEYSPACE CREATE free"), (true, true));
+}

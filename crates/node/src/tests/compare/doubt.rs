@@ -188,8 +188,8 @@ fn a_start_does_not_make_sound_what_was_wrong_in_its_snapshot() {
     }
 }
 
-#[test]
-fn doubt_that_has_ended_does_not_come_back_with_a_start() {
+/// A follower is in doubt, and does not hear that all agree with it.
+fn needlessly_in_doubt() -> (Trio, usize) {
     let mut trio = Trio::with(256 << 10, with(Planted::NONE));
     writes(&mut trio, 40);
     trio.period();
@@ -199,6 +199,12 @@ fn doubt_that_has_ended_does_not_come_back_with_a_start() {
         let group = core.groups.get_mut(&DEFAULT_GROUP).unwrap();
         group.compared.doubt = Some(group.machine.applied());
     });
+    (trio, n)
+}
+
+#[test]
+fn doubt_that_has_ended_does_not_come_back_with_a_start() {
+    let (mut trio, n) = needlessly_in_doubt();
     let before = trio.group(n).snapshots;
     while trio.group(n).snapshots < before + 2 {
         trio.run(n, 1, &[&format!("SET other {}", "v".repeat(1_000))]);
@@ -211,6 +217,24 @@ fn doubt_that_has_ended_does_not_come_back_with_a_start() {
     trio.turns(10);
     assert_eq!(trio.told(n, REVISED), 0);
     assert!(trio.are_fit());
+}
+
+#[test]
+fn nor_by_a_snapshot_that_was_being_written_when_it_ended() {
+    let (mut trio, n) = needlessly_in_doubt();
+    while trio.group(n).view.is_none() {
+        trio.run(n, 1, &[&format!("SET other {}", "v".repeat(1_000))]);
+    }
+    trio.stuck = Some(n);
+    trio.loses = |_| false;
+    (0..3).for_each(|_| trio.period());
+    assert!(!trio.shown(n).in_doubt);
+    trio.unstick();
+    trio.period();
+    assert!(trio.group(n).snapshots > 0);
+    trio.restart_on(n, with(Planted::NONE)(n as u64 + 1), |disk, _| disk);
+    trio.turns(10);
+    assert!(trio.told(n, REVISED) == 0 && trio.are_fit());
 }
 
 #[test]
