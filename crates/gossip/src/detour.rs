@@ -6,13 +6,20 @@
 //! period, directly and through a helper. After a whole period in which only a helper answered, that one is the way:
 //! until another answers in its place, the target does, or it is given up. Whether to go that way is for the host to
 //! say, which sees more of the link than these questions.
+//!
+//! A way may be far, or the helper busy; and busy for the very reason that no way is known, since what is not answered
+//! is repeated. So until one is known, a helper's answer counts however late it comes. It ends no suspicion.
 
+use crate::probe::Probe;
 use crate::step::Handled;
 use crate::watch::Watch;
 use crate::{Gossip, Ignored, Message};
 use alloc::vec;
 use alloc::vec::Vec;
-use protocol::{Effects, NodeId};
+use protocol::{Effects, Mutant, NodeId};
+
+/// So many questions are remembered that were put to helpers in vain.
+pub(crate) const MOST_OPEN: usize = 64;
 
 /// A member that answered others, and not this one.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +41,24 @@ impl Detour {
     pub(crate) fn check(&self, target: NodeId) {
         assert!(![self.via, self.answered].contains(&Some(target)), "to {target} by way of itself");
         assert!(self.asked.is_some() || self.via.is_none(), "one probe has shown a way");
+    }
+}
+
+impl Probe {
+    /// Helpers are asked question `number` about `target`.
+    pub(crate) fn await_helpers(&mut self, number: u64, target: NodeId) {
+        self.open.insert(number, target);
+        if self.open.len() > MOST_OPEN {
+            self.open.pop_first();
+        }
+    }
+
+    /// `helper` is given up: a late way is better than that one.
+    pub(crate) fn forget_ways_through(&mut self, helper: NodeId) {
+        for detour in self.detours.values_mut() {
+            detour.via.take_if(|it| *it == helper);
+            detour.answered.take_if(|it| *it == helper);
+        }
     }
 }
 
@@ -61,6 +86,7 @@ impl Gossip {
         let via = last.answered.or(last.via).filter(|_| last.asked.is_some());
         let number = probe.number();
         probe.detours.insert(target, Detour { asked: Some(number), answered: None, via });
+        probe.await_helpers(number, target);
         let helpers = match last.answered {
             Some(helper) => vec![helper],
             None => probe.helpers(target, &mut self.prng),
@@ -74,12 +100,18 @@ impl Gossip {
 
     /// An acknowledgement has come. Whatever it answers, the link to its sender works both ways.
     pub(crate) fn on_way_back(&mut self, from: NodeId, number: u64) -> Handled {
-        let detours = &mut self.probing()?.detours;
-        let ended = detours.remove(&from);
-        match detours.values_mut().find(|detour| detour.asked == Some(number)) {
-            Some(detour) => detour.answered = detour.answered.or(Some(from)),
-            None if ended.is_some() => {}
-            None => return Err(Ignored::LateAnswer),
+        let is_hasty = self.config.planted.is(Mutant::ForgetLateWay);
+        let probe = self.probing()?;
+        let ended = probe.detours.remove(&from);
+        probe.open.retain(|_, target| *target != from);
+        let is_timely = probe.is_asking(number)
+            || probe.detours.values().any(|detour| detour.asked == Some(number));
+        let Some(target) = probe.open.remove(&number).filter(|_| is_timely || !is_hasty) else {
+            return ended.map(drop).ok_or(Ignored::LateAnswer);
+        };
+        let detour = probe.detours.entry(target).or_insert(Detour::found(from));
+        if detour.asked == Some(number) || detour.via.is_none() {
+            detour.answered = detour.answered.or(Some(from));
         }
         Ok(())
     }

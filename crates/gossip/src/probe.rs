@@ -1,7 +1,7 @@
 //! SWIM's failure detector (SWIM 3.1): in each period this member asks one other whether it lives; if no answer comes
 //! in time, it asks some others to try; if none comes until the period ends, the other is suspected.
 
-use crate::detour::Detour;
+use crate::detour::{Detour, MOST_OPEN};
 use crate::health::Health;
 use crate::state::Timer;
 use crate::step::Handled;
@@ -9,11 +9,13 @@ use crate::watch::Watch;
 use crate::{Gossip, Ignored, Message, Rumor, Standing, Swim};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use protocol::{Effects, Instant, NodeId, Prng};
+use protocol::{Effects, Instant, Mutant, NodeId, Prng};
 use stdx::Duration;
 
 /// So many questions are asked for others at a time.
 const MOST_RELAYS: usize = 256;
+/// After its `Nack`, a helper passes an answer on for so many periods: that may show a way (`detour`).
+const LINGERS: u32 = 16;
 
 /// Whom this member asks.
 #[derive(Clone, Debug)]
@@ -32,6 +34,8 @@ pub(crate) struct Probe {
     pub(crate) relays: BTreeMap<u64, Relay>,
     /// Who has answered others, and not this member.
     pub(crate) detours: BTreeMap<NodeId, Detour>,
+    /// About whom helpers were asked, by question, until one of them answers or the target does.
+    pub(crate) open: BTreeMap<u64, NodeId>,
     pub(crate) health: Health,
 }
 
@@ -51,6 +55,8 @@ pub(crate) struct Relay {
     asker: NodeId,
     number: u64,
     target: NodeId,
+    /// The time for a `Nack` has passed.
+    is_late: bool,
 }
 
 impl Probe {
@@ -63,6 +69,7 @@ impl Probe {
             number: life << 32,
             relays: BTreeMap::new(),
             detours: BTreeMap::new(),
+            open: BTreeMap::new(),
             health: Health::default(),
         }
     }
@@ -81,6 +88,8 @@ impl Probe {
         let Some(at) = self.order.iter().position(|id| *id == node) else { return };
         self.order.remove(at);
         self.detours.remove(&node);
+        self.open.retain(|_, target| *target != node);
+        self.forget_ways_through(node);
         self.next -= usize::from(at < self.next);
         self.asked = self.asked.filter(|asked| asked.target != node);
     }
@@ -113,9 +122,15 @@ impl Probe {
         self.number
     }
 
+    /// Whether that is this period's question.
+    pub(crate) fn is_asking(&self, number: u64) -> bool {
+        self.asked.is_some_and(|asked| asked.number == number)
+    }
+
     pub(crate) fn check(&self) {
         assert!(self.next <= self.order.len(), "the next to ask is nobody");
         assert!(self.relays.len() <= MOST_RELAYS, "{} questions of others", self.relays.len());
+        assert!(self.open.len() <= MOST_OPEN, "{} open questions", self.open.len());
         self.detours.iter().for_each(|(target, detour)| detour.check(*target));
         if let Some(asked) = &self.asked {
             assert!(asked.nacks <= asked.helpers, "more helpers than were asked");
@@ -164,6 +179,7 @@ impl Gossip {
         let Watch::Probe(probe) = &mut self.watch else { return };
         let Some(Asked { target, number, .. }) = probe.asked else { return };
         let helpers = probe.helpers(target, &mut self.prng);
+        probe.await_helpers(number, target);
         let asked = probe.asked.as_mut().expect("just seen");
         asked.helpers = u32::try_from(helpers.len()).expect("a few");
         for helper in helpers {
@@ -187,7 +203,7 @@ impl Gossip {
             return Err(Ignored::Busy);
         }
         let own = probe.number();
-        probe.relays.insert(own, Relay { asker: from, number, target });
+        probe.relays.insert(own, Relay { asker: from, number, target, is_late: false });
         // Somewhat before the asker gives up, so that it hears of it in time (Lifeguard: 80 %).
         let patience = probe.swim.timeout * 4 / 5;
         self.timers.set(Timer::Relay(own), Some(now + patience));
@@ -203,11 +219,8 @@ impl Gossip {
     ) -> Handled {
         let of_a_detour = self.on_way_back(from, number);
         let probe = self.probing()?;
-        if let Some(Asked { target, .. }) = probe.asked.take_if(|asked| asked.number == number) {
+        if probe.asked.take_if(|asked| asked.number == number).is_some() {
             // From the target itself or from a helper: it lives.
-            if from != target {
-                probe.detours.entry(target).or_insert(Detour::found(from));
-            }
             probe.health.better();
             self.timers.set(Timer::Answer, None);
             return Ok(());
@@ -228,9 +241,17 @@ impl Gossip {
     }
 
     /// Whom somebody has asked about has not answered here either.
-    pub(crate) fn on_relay_over(&mut self, number: u64, out: &mut Effects<Gossip>) {
+    pub(crate) fn on_relay_over(&mut self, now: Instant, number: u64, out: &mut Effects<Gossip>) {
         let Watch::Probe(probe) = &mut self.watch else { return };
         let relay = probe.relays.remove(&number).expect("a deadline of a question");
+        if relay.is_late {
+            return;
+        }
+        // Late ones leave room for those whose answers end a suspicion.
+        if probe.relays.len() < MOST_RELAYS / 2 && !self.config.planted.is(Mutant::DropLateAnswer) {
+            probe.relays.insert(number, Relay { is_late: true, ..relay });
+            self.timers.set(Timer::Relay(number), Some(now + self.config.interval * LINGERS));
+        }
         if probe.swim.lifeguard {
             self.say(relay.asker, Message::Nack { number: relay.number }, out);
         }

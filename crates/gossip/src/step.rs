@@ -134,7 +134,7 @@ impl Gossip {
             match timer {
                 Timer::Round => self.round(now, out),
                 Timer::Answer => self.on_no_answer(out),
-                Timer::Relay(number) => self.on_relay_over(number, out),
+                Timer::Relay(number) => self.on_relay_over(now, number, out),
                 Timer::Pull => self.pull(now, out),
                 Timer::Silence(node) => self.on_silence(now, node, out),
                 Timer::Doubt(node) => self.on_doubt_over(now, node, out),

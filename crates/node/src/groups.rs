@@ -43,7 +43,8 @@ impl Node {
         let effects = &mut self.effects.0;
         effects.rebase(out);
         group.raft.set_crowded(is_crowded);
-        group.raft.set_swamped(self.swamp.delays(self.identity.node, || group.leader_node()));
+        let ends = || group.leader_node().into_iter().chain([self.identity.node]);
+        group.raft.set_swamped(self.swamp.lag(ends));
         group.raft.set_unfit(group.is_quarantined());
         group.raft.set_confirms(self.level >= DISKLESS_READS, self.level >= QUIET_READS);
         group.raft.step(now, input, effects);

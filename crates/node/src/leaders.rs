@@ -160,6 +160,12 @@ impl Node {
         self.config.election.1 * 2
     }
 
+    /// See [`Standing::delay`]; nothing, if a peer has not said it lately.
+    pub(crate) fn delay_of(&self, node: NodeId) -> Duration {
+        let said = self.leaders.peers.get(&node).map(|(_, peer)| peer.delay);
+        if node == self.identity.node { self.leaders.delay } else { said.unwrap_or_default() }
+    }
+
     /// Whether a node's disk hangs, or a peer says that it is as late for another reason.
     pub(crate) fn is_stuck(&self, node: NodeId) -> bool {
         let said = self.leaders.peers.get(&node).map(|(_, peer)| peer.delay);
@@ -371,7 +377,7 @@ impl Node {
     /// Whether an heir that seems late only does so because its answers wait here unread.
     fn abdicates_for(&self, heir: &Standing) -> bool {
         self.leaders.slowness().is_some()
-            && self.swamp.delays(self.identity.node, || None)
+            && self.swamp.holds(self.identity.node)
             && !heir.slow
             && !self.config.planted.is(Mutant::AwaitHeir)
     }

@@ -13,14 +13,14 @@ use crate::catalog::CATALOG_GROUP;
 use crate::message::GroupId;
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeSet, VecDeque};
-use protocol::{BATCH_INPUTS, Effects, Protocol};
+use protocol::{Effects, Protocol};
 use stdx::{Duration, Mutant, Now};
 
-/// A heartbeat has two answers, or more: a turn could not take those of more.
-const SERVED: usize = BATCH_INPUTS / 2;
+/// A turn serves a deadline for so many inputs that it could take: a heartbeat has two answers, or more.
+const INPUTS_EACH: usize = 2;
 /// While a whole turn's messages wait. A write to a quiet group costs about eight, and one deadline.
-const SERVED_BEHIND: usize = BATCH_INPUTS / 8;
-/// So many of either are for those that do not lead.
+const INPUTS_EACH_BEHIND: usize = 8;
+/// So many deadlines are for those that do not lead.
 const RESERVED: usize = 2;
 
 /// Groups whose deadlines have passed.
@@ -60,10 +60,10 @@ impl Overdue {
 impl Node {
     /// Before the timers of a turn ring.
     pub(crate) fn ration_deadlines(&mut self, out: &Effects<Node>) {
-        self.overdue.left = match out.unheard() {
-            _ if self.config.planted.is(Mutant::ServeAllDeadlines) => usize::MAX,
-            ..BATCH_INPUTS => SERVED,
-            _ => SERVED_BEHIND,
+        let each = if out.unheard() < out.batch() { INPUTS_EACH } else { INPUTS_EACH_BEHIND };
+        self.overdue.left = match self.config.planted.is(Mutant::ServeAllDeadlines) {
+            true => usize::MAX,
+            false => (out.batch() / each).max(RESERVED + 1),
         };
     }
 

@@ -224,7 +224,7 @@ impl Node {
             disk_hangs: self.leaders.is_stuck,
             delay: self.leaders.delay,
             slowness: self.leaders.slowness(),
-            is_swamped: self.swamp.delays(self.identity.node, || None),
+            is_swamped: self.swamp.holds(self.identity.node),
         }
     }
 

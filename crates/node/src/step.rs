@@ -86,6 +86,10 @@ impl Protocol for Node {
         self.first_hop(to, packet)
     }
 
+    fn is_urgent(&self, packet: &Packet) -> bool {
+        crate::swamp::overtakes(&packet.content) && !self.config.planted.is(Mutant::GossipInLine)
+    }
+
     fn deadline(&self) -> Option<Instant> {
         self.timers.next()
     }

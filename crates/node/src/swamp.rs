@@ -4,42 +4,68 @@
 //! each interval, all to be read too late. The way back is free, so the word arrives in time. Leaders then excuse
 //! that follower, and it excuses them (`raft::excuse`), while their nodes hear each other at all. A leader's own
 //! backlog excuses nobody: if it cannot keep up, another should lead, and a handover needs answers that are in time.
+//! Two whose link is cut excuse each other if the node in between is swamped (`detour`). How long they wait follows
+//! from how long that node says it takes (`leaders`).
 //!
 //! Only among many groups: a few say too little to keep a backlog up, and should find a new leader as soon as ever.
 
 use crate::message::{Content, GroupId};
 use crate::state::Node;
 use alloc::collections::BTreeMap;
-use protocol::{BATCH_INPUTS, Effects, Input};
-use stdx::{Instant, Mutant, NodeId, NodeSet, Now};
+use protocol::{Effects, Input};
+use stdx::{Duration, Instant, Mutant, NodeId, NodeSet, Now};
 
 /// Who cannot keep up.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Swamp {
     /// A whole turn's messages have waited here at each look since then, or since this node last said so.
     since: Option<Instant>,
-    /// When each said so last, this node included.
-    said: BTreeMap<NodeId, Instant>,
+    /// Who has said so lately, this node included.
+    said: BTreeMap<NodeId, Word>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Word {
+    at: Instant,
+    /// How long a round trip to that node may take: twice what it has said of itself.
+    lag: Duration,
 }
 
 impl Swamp {
     /// `node` says that it is swamped.
     pub(crate) fn hear(&mut self, now: Now, node: NodeId) {
-        self.said.insert(node, now.mono);
+        self.said.entry(node).or_default().at = now.mono;
     }
 
-    /// Whether what passes between `me` and another is late.
-    pub(crate) fn delays(&self, me: NodeId, other: impl FnOnce() -> Option<NodeId>) -> bool {
-        let is_swamped = |node| self.said.contains_key(&node);
-        !self.said.is_empty() && (is_swamped(me) || other().is_some_and(is_swamped))
+    /// Whether `node` is swamped.
+    pub(crate) fn holds(&self, node: NodeId) -> bool {
+        self.said.contains_key(&node)
     }
+
+    /// The longest lag of those `nodes` that are swamped, if any is.
+    pub(crate) fn lag<I: IntoIterator<Item = NodeId>>(
+        &self,
+        nodes: impl FnOnce() -> I,
+    ) -> Option<Duration> {
+        let nodes = (!self.said.is_empty()).then(nodes)?;
+        nodes.into_iter().filter_map(|node| Some(self.said.get(&node)?.lag)).max()
+    }
+}
+
+/// What overtakes the host's backlog, though not one in a socket. Else a node that cannot keep up is taken for dead,
+/// takes others for dead, and shows no way around a cut link: all of which wakes more groups.
+pub(crate) fn overtakes(content: &Content) -> bool {
+    matches!(content, Content::Gossip(_) | Content::Swamped)
 }
 
 impl Node {
     /// Before the timers of a turn ring.
     pub(crate) fn look_at_backlog(&mut self, now: Now, out: &mut Effects<Node>) {
-        self.swamp.said.retain(|_, at| now.mono.since(*at) < self.config.election.1);
-        let is_behind = out.unheard() >= BATCH_INPUTS && self.is_crowded();
+        let mut said = core::mem::take(&mut self.swamp.said);
+        said.retain(|_, word| now.mono.since(word.at) < self.config.election.1);
+        said.iter_mut().for_each(|(node, word)| word.lag = self.delay_of(*node).saturating_mul(2));
+        self.swamp.said = said;
+        let is_behind = out.unheard() >= out.batch() && self.is_crowded();
         let is_mute = self.level < crate::level::SWAMPED || self.config.planted.is(Mutant::Flood);
         self.swamp.since = (is_behind && !is_mute).then(|| self.swamp.since.unwrap_or(now.mono));
         if self.swamp.since.is_none_or(|since| now.mono.since(since) < self.config.heartbeat) {
@@ -58,19 +84,40 @@ impl Node {
             return;
         }
         let (me, group) = (self.identity.node, &self.groups[&id]);
-        let is_swamped = |node| self.swamp.said.contains_key(&node);
+        let is_swamped = |node| self.swamp.holds(node);
         let is_slow =
             |node| self.leaders.is_slow(node) || node == me && self.leaders.slowness().is_some();
         let keeps_leader = self.config.planted.is(Mutant::ExcuseSlowLeader);
+        let is_behind_one = |node| {
+            self.via(node).is_some_and(is_swamped) && !self.config.planted.is(Mutant::FloodDetour)
+        };
         let is_excused = |node| match group.leader_node().filter(|_| !keeps_leader) {
             Some(leader) if is_slow(leader) => false,
+            _ if is_behind_one(node) => true,
             Some(leader) => is_swamped(if leader == me { node } else { me }),
             None => is_swamped(node) || is_swamped(me),
         };
-        let is_late =
-            |node| is_excused(node) && self.alive.is_heard(now, node, self.config.election.0);
-        let members = group.info.keyspace.members.iter();
-        let peers: NodeSet = members.filter(|it| is_late(it.1)).map(|it| it.0).collect();
-        self.drive(now, id, Input::Request(raft::Request::Excuse { peers }), out);
+        let (shortest, longest) = self.config.election;
+        // A follower is to miss a fallen leader as soon as ever. A leader's patience holds up no election.
+        let within = if group.raft.is_leading() { longest } else { shortest };
+        let is_heard = |node| self.alive.is_heard(now, node, within);
+        let backed = group.raft.backed().and_then(|it| group.info.keyspace.node_of(it));
+        if backed.is_some_and(|it| !is_heard(it)) && !self.config.planted.is(Mutant::BackTheDead) {
+            return;
+        }
+        let those = |are: &dyn Fn(NodeId) -> bool| -> NodeSet {
+            let members = group.info.keyspace.members.iter();
+            members.filter(|it| it.1 != me && are(it.1)).map(|it| it.0).collect()
+        };
+        let mut peers = those(&|node| is_excused(node) && is_heard(node));
+        let counts_on_dead = self.config.planted.is(Mutant::CountOnTheDead);
+        if group.leader_node().is_none() && !peers.is_empty() && !counts_on_dead {
+            // No vote comes sooner from one that is not heard at all.
+            peers = those(&|node| is_excused(node) || !is_heard(node));
+        }
+        let nodes = group.info.keyspace.members.iter().map(|it| it.1);
+        let lag = self.swamp.lag(|| nodes.flat_map(|it| self.via(it).into_iter().chain([it])));
+        let excuse = raft::Request::Excuse { peers, lag: lag.unwrap_or_default() };
+        self.drive(now, id, Input::Request(excuse), out);
     }
 }

@@ -11,6 +11,7 @@ pub struct Effects<P: Protocol> {
     pub(crate) durable: Position,
     pub(crate) unwritten: usize,
     pub(crate) unheard: usize,
+    pub(crate) batch: usize,
     pub(crate) worked: Option<stdx::Duration>,
     pub(crate) links: Vec<(NodeId, Link)>,
     pub(crate) records: Vec<P::Record>,
@@ -55,6 +56,7 @@ impl<P: Protocol> Effects<P> {
             durable: Position(0),
             unwritten: 0,
             unheard: 0,
+            batch: crate::BATCH_INPUTS,
             worked: None,
             links: Vec::new(),
             records: Vec::new(),
@@ -85,6 +87,11 @@ impl<P: Protocol> Effects<P> {
     /// At a deadline: how many messages of peers wait for later turns. Always 0 for a core within another.
     pub fn unheard(&self) -> usize {
         self.unheard
+    }
+
+    /// How many inputs a turn steps at most.
+    pub fn batch(&self) -> usize {
+        self.batch
     }
 
     /// The processor time that all turns so far have taken, if the machine tells. Never for a core within another.

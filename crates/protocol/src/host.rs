@@ -14,7 +14,7 @@ use core::ops::Range;
 use stdx::{Instant, Mutant, NodeId, Now, Planted, Position};
 use wire::{Batch, Wire};
 
-/// At most this many inputs are stepped between two looks at the disk and the network.
+/// At most this many inputs are stepped between two looks at the disk and the network; see [`Host::set_batch`].
 pub const BATCH_INPUTS: usize = 256;
 /// No more inputs of a batch are stepped once they have persisted this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
@@ -63,6 +63,8 @@ pub struct Host<P: Protocol> {
     inputs: VecDeque<Input<P>>,
     /// The messages of peers among them, if all are numbered as they come.
     heard: Range<u64>,
+    /// So many at their front have overtaken the others, and have no numbers.
+    urgent: usize,
     capacity: usize,
     /// Whether requests have taken all the time of the last turn.
     is_thronged: bool,
@@ -94,6 +96,7 @@ impl<P: Protocol> Host<P> {
             effects: Effects::new(durable),
             inputs: VecDeque::new(),
             heard: 0..0,
+            urgent: 0,
             capacity,
             is_thronged: false,
             held: VecDeque::new(),
@@ -142,6 +145,12 @@ impl<P: Protocol> Host<P> {
         self.heard.clone()
     }
 
+    /// From now on a turn steps so many `inputs` at most. Panics if that is none.
+    pub fn set_batch(&mut self, inputs: usize) {
+        assert!(inputs > 0, "turns that step nothing");
+        self.effects.batch = inputs;
+    }
+
     /// How much processor time the thread of the turns has had: for [`Effects::worked`], until this is called again.
     pub fn tell_work(&mut self, worked: stdx::Duration) {
         self.effects.worked = Some(worked);
@@ -159,13 +168,19 @@ impl<P: Protocol> Host<P> {
     }
 
     /// Queues a message from the network. Dropped if the queue is full (a network may lose messages) or if the
-    /// sender claims to be this node (self-sends never touch the network). True if it was queued.
+    /// sender claims to be this node (self-sends never touch the network). True if it was queued. An
+    /// [urgent](Protocol::is_urgent) one does not wait behind a whole turn's inputs.
     pub fn receive(&mut self, from: NodeId, message: P::Message) -> bool {
         if from == self.me || self.room() == 0 || self.stopped {
             return false;
         }
-        self.inputs.push_back(Input::Message { from, message });
-        self.heard.end += 1;
+        if self.inputs.len() >= self.effects.batch && self.core.is_urgent(&message) {
+            self.inputs.insert(self.urgent, Input::Message { from, message });
+            self.urgent += 1;
+        } else {
+            self.inputs.push_back(Input::Message { from, message });
+            self.heard.end += 1;
+        }
         true
     }
 
@@ -227,7 +242,7 @@ impl<P: Protocol> Host<P> {
         if core::mem::take(&mut self.is_thronged) {
             self.inputs.make_contiguous().sort_by_key(is_request); // Stable.
         }
-        let batch = self.inputs.len().min(BATCH_INPUTS);
+        let batch = self.inputs.len().min(self.effects.batch);
         let mut now = clock();
         if self.planted.is(Mutant::NowBeforeBatch) {
             now = self.stale_now.replace(now).unwrap_or(now);
@@ -238,8 +253,9 @@ impl<P: Protocol> Host<P> {
         for count in 1..=batch {
             let input = self.inputs.pop_front().expect("counted above");
             has_served |= is_request(&input);
-            self.heard.start +=
-                u64::from(matches!(input, Input::Message { from, .. } if from != self.me));
+            let is_of_peer = matches!(input, Input::Message { from, .. } if from != self.me);
+            self.heard.start += u64::from(is_of_peer && self.urgent == 0);
+            self.urgent = self.urgent.saturating_sub(1);
             self.step(now, input);
             if self.staged.bytes_len() >= enough {
                 break;
@@ -372,9 +388,10 @@ where
         Host {
             me: self.me,
             core: self.core.clone(),
-            effects: Effects::new(self.effects.reached),
+            effects: Effects { batch: self.effects.batch, ..Effects::new(self.effects.reached) },
             inputs: self.inputs.clone(),
             heard: self.heard.clone(),
+            urgent: self.urgent,
             capacity: self.capacity,
             is_thronged: self.is_thronged,
             held: self.held.clone(),

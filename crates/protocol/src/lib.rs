@@ -66,6 +66,12 @@ pub trait Protocol: Sized + Clone {
         to
     }
 
+    /// Whether a message is to overtake a backlog of inputs, as a network may let it. Only few may be: all else waits
+    /// for them.
+    fn is_urgent(&self, _message: &Self::Message) -> bool {
+        false
+    }
+
     /// When this core next wants [`Input::Deadline`], if at all.
     fn deadline(&self) -> Option<Instant>;
 

@@ -57,6 +57,9 @@ impl Protocol for Core {
             Input::Deadline => {}
         }
     }
+    fn is_urgent(&self, message: &Number) -> bool {
+        message.0 >= 900
+    }
     fn deadline(&self) -> Option<Instant> {
         None
     }
@@ -130,6 +133,19 @@ fn messages_pass_requests_that_take_all_the_time_and_do_not_keep_them_out() {
     assert!(host.core().heard.is_sorted());
     let sent: Vec<_> = (0..5).map(|n| std::format!("send {n}")).collect();
     assert_eq!(kinds(&mut actions), sent);
+}
+
+#[test]
+fn urgent_messages_overtake_a_backlog_of_a_whole_turn() {
+    let mut host = host();
+    host.set_batch(3);
+    [1, 900, 2, 3, 901, 4, 902].into_iter().for_each(|n| assert!(host.receive(PEER, Number(n))));
+    let mut turn = || {
+        host.turn(&mut Now::default, &mut VecDeque::new());
+        host.waiting()
+    };
+    assert_eq!([(); 3].map(|()| turn()), [1..5, 4..5, 5..5]);
+    assert_eq!(host.core().heard, [901, 902, 1, 900, 2, 3, 4]);
 }
 
 #[test]

@@ -28,9 +28,9 @@ pub struct Config {
     /// The host has so many groups at work that their heartbeats would outweigh that work: this one goes quiet as soon
     /// as it may, and tells of commits no sooner. See [`Raft::set_crowded`].
     pub crowded: bool,
-    /// The host cannot keep up, or the leader's: a follower's question is likelier late than lost, and is repeated only
-    /// after pauses that double. See [`Raft::set_swamped`].
-    pub swamped: bool,
+    /// The host cannot keep up, or the leader's, and a round trip may take so long: a follower's question is likelier
+    /// late than lost, and is repeated only after pauses that double. See [`Raft::set_swamped`].
+    pub swamped: Option<Duration>,
     /// Bytes of entries in one AppendEntries (a single larger entry still goes, alone).
     pub max_append_bytes: usize,
     /// What may be on its way to one follower, unacknowledged.
@@ -91,7 +91,7 @@ impl Config {
             tell_within: Duration::ZERO,
             spare_for: Duration::ZERO,
             crowded: false,
-            swamped: false,
+            swamped: None,
             max_append_bytes: 1 << 20,
             max_inflight: Inflight { messages: 16, bytes: 8 << 20 },
             keep_bytes: 16 << 20,

@@ -9,6 +9,7 @@ impl Raft {
     pub(crate) fn write_digest(&self, names: &Renaming, into: &mut Digest) {
         (self.term, self.vote.map(|id| names.of(id)), self.commit).hash(into);
         (self.heard.is_some(), self.is_needed).hash(into);
+        self.ceded.map(|(term, _)| term).filter(|it| *it > self.term).hash(into);
         (self.log.base(), self.log.mark().index).hash(into);
         for entry in self.log.entries() {
             into.write(&wire::encode(entry));

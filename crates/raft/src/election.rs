@@ -84,7 +84,7 @@ impl Raft {
 
     fn become_pre_candidate(&mut self, now: Instant, out: &mut Effects<Raft>) {
         assert!(!self.is_leading(), "a leader does not stand");
-        (self.heard, self.excuses) = (None, crate::excuse::MOST);
+        (self.heard, self.excuses) = (None, Some(0));
         self.arm_election(now);
         if let Role::Candidate { .. } = self.role {
             self.lapses = MOST_LAPSES.min(self.lapses + 1);
@@ -135,8 +135,12 @@ impl Raft {
         last: LogId,
         out: &mut Effects<Raft>,
     ) -> Handled {
-        if self.leader() == Some(from) || !self.leader_is_alive(now) {
-            self.excuses = 0;
+        // A rival's question that has merely crossed an election says nothing of its outcome.
+        let has_failed =
+            term > self.term && (self.backed() == Some(from) || last < self.log.last());
+        let is_over = self.leader().is_some() || has_failed;
+        if self.leader() == Some(from) || !self.leader_is_alive(now) && is_over {
+            self.excuses = None;
         }
         if self.leader_is_alive(now) {
             return Err(Ignored::LeaderAlive);
@@ -146,9 +150,25 @@ impl Raft {
             self.is_needed |= self.configuration().learners.contains(self.config.id);
         }
         let granted = term > self.term && last >= self.log.last();
+        if granted && self.cedes_to(from, (term, last)) {
+            self.ceded = Some((term, from));
+            self.role = Role::Follower { leader: None, incoming: None };
+        }
         let term = if granted { term } else { self.term };
         out.send(from, Message::PreVoteReply { term, granted });
         Ok(())
+    }
+
+    /// Two whose pre-votes cross would both be granted, and split the vote: every second time, where a round trip is
+    /// a good part of the timeout. Each sees the other's, so one can stand back. Only once a term: the rival may be
+    /// deaf.
+    fn cedes_to(&self, rival: NodeId, (term, last): (u64, LogId)) -> bool {
+        let is_new = self.ceded.is_none_or(|(before, _)| before < term)
+            || self.config.planted.is(Mutant::AlwaysCede);
+        let stands = matches!(self.role, Role::PreCandidate { .. }) && is_new;
+        let is_serious = self.configuration().votes(rival) && !self.is_witness(rival);
+        let is_ahead = (term, last, rival) > (self.term + 1, self.log.last(), self.config.id);
+        stands && is_serious && is_ahead && !self.config.planted.is(Mutant::NeverCede)
     }
 
     pub(crate) fn on_pre_vote_reply(
@@ -163,7 +183,7 @@ impl Raft {
             return Err(Ignored::WrongRole);
         };
         if !granted || term != self.term + 1 {
-            self.excuses = 0;
+            self.excuses = None;
             return Err(Ignored::StaleReply);
         }
         if !votes.insert(from) {
@@ -188,8 +208,7 @@ impl Raft {
         self.term_began = now;
         self.vote = Some(self.config.id);
         self.save_hard(out);
-        (self.role, self.excuses) =
-            (Role::Candidate { granted: NodeSet::new() }, crate::excuse::MOST);
+        (self.role, self.excuses) = (Role::Candidate { granted: NodeSet::new() }, Some(0));
         self.arm_election(now);
         // Votes take two syncs in a row. Where those outlast the timeout, nobody would ever be elected.
         self.deadline = self.deadline + self.config.election.1 * self.lapses;
@@ -222,6 +241,7 @@ impl Raft {
             }
             if !self.is_leading() {
                 self.arm_election(now);
+                self.excuses = Some(0);
             }
         }
         out.send(from, Message::VoteReply { term: self.term, granted });
@@ -239,7 +259,7 @@ impl Raft {
             return self.count_vote(now, from, out);
         }
         if self.leader().is_none() {
-            self.excuses = 0;
+            self.excuses = None;
         }
         Err(Ignored::StaleReply)
     }

@@ -6,10 +6,15 @@
 //!
 //! - a leader does not step down for want of such a follower, waits for it in order to rest, and says the same to it
 //!   again only after pauses that double;
-//! - a follower waits another timeout for such a leader, and a candidate that cannot win without such voters.
+//! - a follower waits another timeout for such a leader;
+//! - where nobody can win without such voters, a candidate waits for them, and who has voted waits for the outcome.
 //!
-//! **Liveness.** The reason may be wrong, or not the only one. So each wait ends after [`MOST`] timeouts; and at once
-//! when it is known that nothing is on its way: the leader was started again, another stands, a vote was refused.
+//! A backlog may take longer than any timeout. So pauses and waits are measured in the lag that the host reports, as
+//! TCP's are in the round trip (RFC 6298); but in [`MOST`] election timeouts at most.
+//!
+//! **Liveness.** The reason may be wrong, or not the only one. So each wait ends after [`MOST`] such lags; and at once
+//! when it is known that nothing is on its way: the leader was started again or is missed by another, a vote was
+//! refused, the candidate that it backs asks again, or one does that cannot win.
 //!
 //! **Safety.** Deadlines are later and heartbeats fewer, as on any slow network. Reads, leases, handovers and
 //! changes of members go by real answers.
@@ -20,13 +25,13 @@ use crate::{Ignored, Raft};
 use protocol::{Instant, Mutant, NodeId, NodeSet};
 use stdx::Duration;
 
-/// For so many election timeouts in a row a peer is excused.
-pub(crate) const MOST: u8 = 8;
+/// For so many late timeouts in a row a peer is excused; and one of those is so many election timeouts at most.
+const MOST: u32 = 8;
 
 /// Before a word is repeated that was said `first` and `last`.
 pub(crate) fn pause((first, last): (Instant, Instant), timeout: Duration) -> Duration {
     assert!(first <= last, "repeated before it was said");
-    last.since(first).clamp(timeout, timeout * u32::from(MOST))
+    last.since(first).clamp(timeout, timeout * MOST)
 }
 
 /// A follower has not answered since it was sent a heartbeat, or `Quiet`.
@@ -68,7 +73,7 @@ impl Progress {
 
     /// False if it owes nothing, or has for too long.
     fn excuse(&mut self, now: Instant, timeout: Duration) -> bool {
-        let is_recent = |debt: &&mut Debt| now.since(debt.since) < timeout * u32::from(MOST);
+        let is_recent = |debt: &&mut Debt| now.since(debt.since) < timeout * MOST;
         let Some(debt) = self.debt.as_mut().filter(is_recent) else { return false };
         debt.is_deferred = now.since(debt.asked) < pause((debt.since, debt.asked), timeout);
         debt.excused = Some(now);
@@ -78,39 +83,68 @@ impl Progress {
 
 impl Raft {
     /// See [`crate::Config::swamped`].
-    pub fn set_swamped(&mut self, swamped: bool) {
+    pub fn set_swamped(&mut self, swamped: Option<Duration>) {
         self.config.swamped = swamped;
     }
 
-    pub(crate) fn on_excuse(&mut self, now: Instant, peers: &NodeSet) -> Handled {
+    /// To whom it has left the election that it waits for. Who is not heard is no reason for an excuse.
+    pub fn backed(&self) -> Option<NodeId> {
+        let rival = self.ceded.filter(|(term, _)| *term > self.term).map(|(_, rival)| rival);
+        let waits = matches!(self.role, Role::Follower { leader: None, .. });
+        rival.or(self.vote).filter(|it| waits && *it != self.config.id)
+    }
+
+    /// The election timeout among those who are excused.
+    pub(crate) fn late_timeout(&self, lag: Duration) -> Duration {
+        let timeout = self.config.election.1;
+        match self.config.planted.is(Mutant::IgnoreLag) {
+            true => timeout,
+            false => lag.clamp(timeout, timeout * MOST),
+        }
+    }
+
+    pub(crate) fn on_excuse(&mut self, now: Instant, peers: &NodeSet, lag: Duration) -> Handled {
         if now < self.deadline || self.is_quiet() {
             return Err(Ignored::EarlyDeadline);
         }
+        let timeout = self.late_timeout(lag);
         let awaits = match &self.role {
-            Role::Leader(_) => return self.excuse_followers(now, peers),
-            Role::Follower { leader, .. } => leader.is_some_and(|id| peers.contains(id)),
+            Role::Leader(_) => return self.excuse_followers(now, peers, timeout),
+            Role::Follower { leader: Some(leader), .. } => peers.contains(*leader),
+            Role::Follower { leader: None, .. } => {
+                let spoils = self.config.planted.is(Mutant::SpoilLateElection);
+                self.backed().is_some() && self.needs(peers, &NodeSet::new()) && !spoils
+            }
             Role::PreCandidate { granted } | Role::Candidate { granted } => {
-                let electors = self.configuration().electors();
-                let prompt = |id: &NodeId| granted.contains(*id) || !peers.contains(*id);
-                !self.reached(&electors.iter().filter(prompt).chain([self.config.id]).collect())
+                self.needs(peers, granted)
             }
         };
+        let is_recent = |waited| self.config.election.1 * waited < timeout * MOST;
         let is_endless = self.config.planted.is(Mutant::ExcuseForEver);
-        if !awaits || self.excuses == 0 && !is_endless {
+        if !awaits || !self.excuses.is_some_and(is_recent) && !is_endless {
             return Err(Ignored::WrongRole);
         }
-        self.excuses = self.excuses.saturating_sub(1);
-        assert!(self.excuses < MOST, "more excuses than it began with");
+        self.excuses = self.excuses.map(|waited| waited.saturating_add(1));
         self.arm_election(now);
         assert!(self.deadline > now, "it excuses, and stands at once");
         Ok(())
     }
 
-    fn excuse_followers(&mut self, now: Instant, peers: &NodeSet) -> Handled {
-        let timeout = self.config.election.1;
-        let mut any = false;
-        for (id, progress) in &mut self.leader_mut()?.followers {
+    /// Whether there is no majority without any of `late` that has not `granted` its vote.
+    fn needs(&self, late: &NodeSet, granted: &NodeSet) -> bool {
+        let electors = self.configuration().electors();
+        let prompt = |id: &NodeId| granted.contains(*id) || !late.contains(*id);
+        !self.reached(&electors.iter().filter(prompt).chain([self.config.id]).collect())
+    }
+
+    fn excuse_followers(&mut self, now: Instant, peers: &NodeSet, timeout: Duration) -> Handled {
+        let confirms = self.config.planted.is(Mutant::ExcuseConfirms);
+        let (leader, mut any) = (self.leader_mut()?, false);
+        for (id, progress) in &mut leader.followers {
             any |= peers.contains(*id) && !progress.absent && progress.excuse(now, timeout);
+            if confirms && peers.contains(*id) {
+                progress.confirm(leader.reads.round, now);
+            }
         }
         if any {
             self.ask_for_rest_anew(now);

@@ -20,7 +20,7 @@ impl Raft {
             }
         }
         self.heard = Some(now);
-        (self.is_needed, self.excuses) = (false, crate::excuse::MOST);
+        (self.is_needed, self.excuses) = (false, Some(0));
         self.arm_election(now);
         Ok(())
     }

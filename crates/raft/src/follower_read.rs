@@ -115,10 +115,11 @@ impl Raft {
 
     /// The leader was heard: a question that it should have answered long ago is asked again.
     pub(crate) fn ask_again(&mut self, now: Instant, leader: NodeId, out: &mut Effects<Raft>) {
+        let timeout = self.config.swamped.map(|lag| self.late_timeout(lag));
         let (at, reads) = &mut self.questions.asked;
-        let pause = match self.config.swamped {
-            true => crate::excuse::pause((self.questions.since, *at), self.config.election.1),
-            false => self.config.heartbeat,
+        let pause = match timeout {
+            Some(timeout) => crate::excuse::pause((self.questions.since, *at), timeout),
+            None => self.config.heartbeat,
         };
         if !reads.is_empty() && now.since(*at) >= pause {
             *at = now;

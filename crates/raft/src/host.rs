@@ -5,7 +5,7 @@ use crate::Message;
 use crate::{Entry, LogId, Mark};
 use alloc::vec::Vec;
 use protocol::{NodeId, NodeSet};
-use stdx::Bytes;
+use stdx::{Bytes, Duration};
 
 /// From the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,10 +113,12 @@ pub enum Request {
     /// A crowded leader may answer a read and rest on: [`Request::AskCommit`] has it speak.
     Unanswered,
     /// A deadline is due, and what these members have to say may be late for a known reason. They are not given up
-    /// yet, nor sent again what they may not have read; for eight election timeouts at most.
+    /// yet, nor sent again what they may not have read; for eight times the `lag` at most.
     Excuse {
-        /// Their nodes are heard, but cannot keep up; or this one cannot.
+        /// Their nodes are heard, but cannot keep up; or this one cannot. If nobody leads, also those that are silent.
         peers: NodeSet,
+        /// How long a round trip to them may take. It counts as one election timeout at least, and eight at most.
+        lag: Duration,
     },
     /// Make these the members: any number of changes in one step (section 4.3). Answered by [`Output::Appended`] of
     /// the entry that begins it, or [`Output::ChangeRefused`], in the same step. It is done when a configuration that

@@ -379,7 +379,7 @@ impl Raft {
         let led =
             matches!(self.role, Role::Follower { leader: Some(leader), .. } if leader == peer);
         if led {
-            self.excuses = 0;
+            self.excuses = None;
         }
         let deaf = self.config.planted.is(Mutant::PeerDownUnheard);
         if !self.rest.quiet || !led || deaf {

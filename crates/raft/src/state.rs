@@ -33,8 +33,10 @@ pub struct Raft {
     pub(crate) role: Role,
     /// How often it has stood in vain since it last knew a leader.
     pub(crate) lapses: u32,
-    /// How many more election timeouts it may wait for who is excused (`excuse`).
-    pub(crate) excuses: u8,
+    /// How many election timeouts it has waited for who is excused (`excuse`); none if it knows that nothing will come.
+    pub(crate) excuses: Option<u32>,
+    /// The last term that it has left to a rival, and to which (`election`).
+    pub(crate) ceded: Option<(u64, NodeId)>,
     /// As a learner it has refused a pre-vote for its log since it last knew a leader ([`Raft::may_stand`]).
     pub(crate) is_needed: bool,
     /// What was staged of a snapshot before this replica was started again or missed its leader: up to which index,
@@ -235,7 +237,8 @@ impl Raft {
             role: Role::Follower { leader: None, incoming: None },
             staged: None,
             lapses: 0,
-            excuses: 0,
+            excuses: None,
+            ceded: None,
             is_needed: false,
             term_began: now,
             pinned: u64::MAX,

@@ -75,7 +75,7 @@ impl Raft {
             Request::PeerDown { peer } => self.on_peer_down(now, peer),
             Request::PeerUp { peer } => self.on_peer_up(peer),
             Request::Unanswered => self.on_unanswered(now),
-            Request::Excuse { peers } => self.on_excuse(now, &peers),
+            Request::Excuse { peers, lag } => self.on_excuse(now, &peers, lag),
             Request::Change { context, voters, learners } => {
                 self.on_change(now, context, voters, learners, out)
             }

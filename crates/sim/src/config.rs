@@ -74,6 +74,8 @@ pub struct WorldConfig {
     pub detect: Spread,
     /// Inputs a host queues at most.
     pub inbox: usize,
+    /// Inputs that it steps in a turn at most.
+    pub batch: usize,
     /// Messages one link holds back at most (clogged or cut); more are lost.
     pub held: usize,
     /// The bug planted into the hosts, if any.
@@ -106,6 +108,7 @@ impl Default for WorldConfig {
             turn: Spread::micros(1, 50, 5_000),
             detect: Spread::micros(1_000, 100_000, 200_000),
             inbox: 4_096,
+            batch: protocol::BATCH_INPUTS,
             held: 1_024,
             planted: Planted::NONE,
         }

@@ -214,8 +214,11 @@ impl<B: Boot> World<B> {
 
     fn running<P: Protocol>(&self, id: NodeId, booted: Booted<P>) -> Running<P> {
         let config = &self.config;
+        let mut host = Host::new(id, booted.core, booted.durable, config.inbox, config.planted);
+        host.set_batch(config.batch);
+        host.tell_work(Duration::ZERO); // Turns take no time here: one that is late was not let run.
         Running {
-            host: Host::new(id, booted.core, booted.durable, config.inbox, config.planted),
+            host,
             log: booted.log,
             actions: VecDeque::new(),
             wake: None,

@@ -483,6 +483,28 @@ pub enum Mutant {
     EnvyIdlePeers,
     /// node: a leader that cannot keep up waits for its heir's answer, which lies in its own backlog.
     AwaitHeir,
+    /// raft: a follower that is excused counts as one that has answered.
+    ExcuseConfirms,
+    /// raft: who is excused is asked again, and given up, as soon however long its backlog takes.
+    IgnoreLag,
+    /// raft: who has voted stands itself while the candidate's words wait in a backlog.
+    SpoilLateElection,
+    /// raft: two whose pre-votes cross both stand.
+    NeverCede,
+    /// raft: a candidate stands back for the same rival however often that one fails.
+    AlwaysCede,
+    /// node: a candidate asks a swamped voter again and again, since a dead one could vote instead.
+    CountOnTheDead,
+    /// node: who has voted waits for a candidate whose node is not heard.
+    BackTheDead,
+    /// node: a peer is not excused though all that it says goes through a node that cannot keep up.
+    FloodDetour,
+    /// node: who asks whether it lives waits behind all that its groups are told.
+    GossipInLine,
+    /// gossip: a helper's answer shows a way only within the period of its question.
+    ForgetLateWay,
+    /// gossip: a helper passes no answer on after its `Nack`.
+    DropLateAnswer,
     /// node: a rebuilt replica does not apply the first entry that follows the state it has fetched.
     RebuildSkipsEntry,
     /// node: who asks twice to begin a backup is told how many keys there are now, not how many its view has.

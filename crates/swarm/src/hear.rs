@@ -8,7 +8,7 @@ use crate::report::Verdict;
 use crate::run::{Run, TICK};
 use check::Key;
 use check::Outcome;
-use node::{ConnId, Event as Told, Output, Request};
+use node::{ConnId, Event as Told, Output, Request, Slowness};
 use sim::What;
 use std::hash::Hasher;
 use stdx::{Digest, Mutant, NodeId};
@@ -88,6 +88,10 @@ impl Run<'_> {
             }
             Told::Clock { ahead_ms: Some(_) } => self.counters.add("clocks found wrong", 1),
             Told::Clock { ahead_ms: None } => self.counters.add("clocks found right again", 1),
+            Told::Slowness { is, .. } => {
+                self.counters.add("nodes found slow", (*is == Some(Slowness::Slow)).into());
+                self.counters.add("nodes found starved", (*is == Some(Slowness::Starved)).into());
+            }
             Told::Damaged { place, .. } if self.rot.has_touched(node, place) => {}
             Told::Damaged { keyspace, place } => {
                 let text = format!("node {node} finds {keyspace} damaged at {place}");
@@ -122,7 +126,6 @@ impl Run<'_> {
             | Told::CopyEnded { .. }
             | Told::Unspooled { .. }
             | Told::Unsplit { .. }
-            | Told::Slowness { .. }
             | Told::WitnessFull { .. } => {}
         }
         Ok(())

@@ -11,6 +11,7 @@
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
 //! | `sleep` | nodes that sleep through an election, and wake to reads |
+//! | `starve` | nodes that cannot keep up, at a small scale |
 //! | `rot` | bits that flip in logs, and what must follow |
 //! | `salvage` | what is got out of such logs without their nodes |
 //! | `misreads` | logs are scrubbed, and what is read wrong is vacated |
@@ -87,6 +88,7 @@ mod setup;
 mod shadow;
 mod shrink;
 mod sleep;
+mod starve;
 mod story;
 mod sums;
 mod upkeep;

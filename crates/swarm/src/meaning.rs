@@ -127,7 +127,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         2 if args.is(0, "WATCH") => Ok(Meaning::Watch),
         1 if args.is(0, "UNWATCH") => Ok(Meaning::Nothing),
         2 if args.is(0, "SELECT") => Ok(Meaning::Nothing),
-        3 if args.is(0, "KEYSPACE") && args.is(1, "CREATE") => Ok(Meaning::Declare),
+        3.. if args.is(0, "KEYSPACE") && args.is(1, "CREATE") => Ok(Meaning::Declare),
         4.. if args.is(0, "KEYSPACE") && args.is(1, "MOVE") => Ok(Meaning::Move),
         5 if args.is(0, "KEYSPACE") && args.is(1, "LEADER") => Ok(Meaning::Lead),
         5 if args.is(0, "NODE") && args.is(1, "REPLACE") => Ok(Meaning::Replace),

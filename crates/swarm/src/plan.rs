@@ -9,6 +9,7 @@ use crate::moves::{alterations, choices, moves, rebuilds};
 use crate::schedule;
 use crate::setup::{Draw, Options, Profile, Setup};
 use crate::sleep;
+use crate::starve;
 use crate::workload::Source;
 use sim::{Fault, Nemesis};
 use std::collections::BTreeSet;
@@ -54,6 +55,9 @@ impl Plan {
         let mut draw =
             crate::bulk::enlarge(Draw::of(seed, options), &mut Prng::new(seed).fork(121));
         let prng = Prng::new(seed).fork(101);
+        if options.starved {
+            starve::scale(&mut draw.setup, &mut prng.fork(20));
+        }
         let mut faults = faults(&draw, &prng);
         if options.narrow {
             faults = schedule::narrowed(faults, draw.setup.world.nodes, &mut prng.fork(10));
@@ -68,6 +72,10 @@ impl Plan {
             faults.extend(sleeps.iter().flat_map(|it| it.faults(draw.setup.world.nodes)));
             faults.sort_by_key(|(at, _)| *at);
             sleep::surround(&mut requests, &draw, &sleeps, prng.fork(19));
+        }
+        if options.starved {
+            faults = starve::starve(faults, &draw.setup, prng.fork(21));
+            requests.extend(starve::ballast(prng.fork(22)));
         }
         if options.hasty {
             crate::haste::hasten(&mut requests, &mut prng.fork(13));

@@ -358,6 +358,9 @@ impl<'a> Run<'a> {
             Token::Tick => {
                 self.world.at(self.world.now() + TICK, Token::Tick.pack());
                 self.call_roll()?;
+                if self.setup.world.batch < protocol::BATCH_INPUTS {
+                    self.count_swamped();
+                }
                 if self.load && self.setup.workload == Workload::Queues {
                     self.stand_by();
                 }

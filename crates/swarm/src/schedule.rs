@@ -93,14 +93,23 @@ pub(crate) fn narrowed(
     nodes: u64,
     prng: &mut Prng,
 ) -> Vec<(Duration, Fault)> {
-    let links = narrow_links(nodes, prng);
-    let narrow = |at| links.iter().map(move |link| (at, link.clone()));
-    let mut all: Vec<_> = narrow(Duration::ZERO).collect();
+    lasting(faults, Duration::ZERO, &narrow_links(nodes, prng))
+}
+
+/// The same faults; and `from` then on others, which nothing heals before the end.
+pub(crate) fn lasting(
+    faults: Vec<(Duration, Fault)>,
+    from: Duration,
+    others: &[Fault],
+) -> Vec<(Duration, Fault)> {
+    let begin = |at| others.iter().map(move |fault| (at, fault.clone()));
+    let mut all: Vec<_> = begin(from).collect();
     for (at, fault) in faults {
-        let heals = fault == Fault::Heal;
+        let heals = fault == Fault::Heal && at >= from;
         all.push((at, fault));
-        all.extend(narrow(at).filter(|_| heals));
+        all.extend(begin(at).filter(|_| heals));
     }
+    all.sort_by_key(|(at, _)| *at);
     all
 }
 

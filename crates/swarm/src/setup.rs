@@ -175,6 +175,8 @@ pub struct Options {
     pub stalls: bool,
     /// Whether nodes sleep through elections, likewise.
     pub sleepy: bool,
+    /// Whether nodes cannot keep up, likewise.
+    pub starved: bool,
     /// Whether clients set short deadlines, likewise.
     pub hasty: bool,
     /// Whether there are zones and a ceiling of memory, likewise.
@@ -206,6 +208,7 @@ impl Default for Options {
             narrow: false,
             stalls: false,
             sleepy: false,
+            starved: false,
             hasty: false,
             cramped: false,
             pace: None,

@@ -186,6 +186,11 @@ impl Twin {
             // DIFFERENCE: they go on asking for pre-votes when they have voted for another.
             self.theirs.raft.become_follower(term, 0);
         }
+        let asks = self.theirs.raft.state == tikv::StateRole::PreCandidate;
+        if did.promised == Some(Promise::PreVote) && asks && self.ours.backed().is_some() {
+            // DIFFERENCE: two of theirs whose pre-votes cross both stand.
+            self.theirs.raft.become_follower(term, 0);
+        }
         if led && !leads && self.theirs.is_leading() {
             self.theirs.raft.become_follower(term, 0);
         }

@@ -31,6 +31,8 @@ pub(super) enum Worlds {
     Stalls,
     /// Nodes sleep through elections.
     Sleepy,
+    /// Nodes cannot keep up.
+    Starved,
     /// Clients give up soon.
     Hasty,
     /// Workers wait for elements, and other clients use all else.
@@ -42,7 +44,7 @@ pub(super) enum Worlds {
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 14] = [
+    const NAMED: [(Worlds, &str); 15] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -53,6 +55,7 @@ impl Worlds {
         (Worlds::Narrow, "--narrow"),
         (Worlds::Stalls, "--stalls"),
         (Worlds::Sleepy, "--sleepy"),
+        (Worlds::Starved, "--starved"),
         (Worlds::Hasty, "--hasty"),
         (Worlds::Queues, "--queues"),
         (Worlds::Cramped, "--cramped"),
@@ -74,6 +77,7 @@ impl Worlds {
             Worlds::Narrow => return Options::narrow(seed),
             Worlds::Stalls => return Options::stalls(seed),
             Worlds::Sleepy => return Options::sleepy(seed),
+            Worlds::Starved => return Options::starved(seed),
             Worlds::Hasty => return Options::hasty(seed),
             Worlds::Queues => return Options::queues(seed),
             Worlds::Cramped => return Options::cramped(seed),
@@ -127,6 +131,9 @@ impl Worlds {
             Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
             Worlds::Sleepy => [&MEMBERS[..], &["pauses", "clogs"]].concat(),
+            Worlds::Starved => {
+                [&MEMBERS[..], &["nodes found starved", "ticks of abdicating nodes"]].concat()
+            }
             Worlds::Hasty => [&MEMBERS[..], &["answered unknown"]].concat(),
             Worlds::Queues => {
                 [&MEMBERS[..], &["answered unblocked", "copies invalidated"]].concat()

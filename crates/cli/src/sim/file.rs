@@ -127,6 +127,7 @@ fn setup(setup: &Setup) -> [Line; 5] {
             turn: world.turn,
             detect: world.detect,
             inbox: world.inbox,
+            batch: Some(world.batch).filter(|it| *it != WorldConfig::default().batch),
             request_timeout: Span(node.request_timeout),
             election: (Span(node.election.0), Span(node.election.1)),
             heartbeat: Span(node.heartbeat),
@@ -292,6 +293,7 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         turn: nodes.turn,
         detect: nodes.detect,
         inbox: nodes.inbox,
+        batch: nodes.batch.unwrap_or(WorldConfig::default().batch),
         held: net.held,
         planted: Planted::NONE,
     };

@@ -105,7 +105,9 @@ impl Node {
         // A follower whose disk hangs is soon sent nothing more, perhaps before a pulse was due.
         let hangs =
             out.durable() < out.reached() && now.mono.since(pulse.last) > self.config.election.1;
-        if due && (written || hangs) && self.cluster.nodes.had_company() {
+        // Peers go by how long its backlog takes, though it may write nothing.
+        let is_swamped = self.swamp.holds(self.identity.node);
+        if due && (written || hangs || is_swamped) && self.cluster.nodes.had_company() {
             (pulse.sent, pulse.last) = (Some(now.mono), now.mono);
             out.send(self.identity.node, self.packet(Content::Synced));
         }

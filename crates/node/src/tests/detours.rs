@@ -347,3 +347,30 @@ fn a_node_in_between_that_pauses_now_and_then_does_not_prolong_a_hold() {
     }
     assert_eq!(cluster.detours(), []);
 }
+
+/// Longer than a helper waits before its `Nack`, and than a period. The swarm found it, with a helper that was busy.
+#[test]
+fn a_way_is_found_though_it_is_long() {
+    let finds = |planted| {
+        let mut cluster = cluster(3, Detector::Swim, planted);
+        cluster.far = Some(100);
+        cluster.pass(5_000);
+        cluster.cut = vec![(id(1), id(0)), (id(0), id(1))];
+        cluster.pass(3_000);
+        cluster.detours() == [(0, 2, 3), (1, 1, 3)] && cluster.serves_all()
+    };
+    let bugs = [Mutant::ForgetLateWay, Mutant::DropLateAnswer].map(Planted::one);
+    assert_eq!([Planted::NONE, bugs[0], bugs[1]].map(finds), [true, false, false]);
+}
+
+#[test]
+fn a_long_way_takes_the_place_of_one_that_is_dead() {
+    let mut cluster = cluster(4, Detector::Swim, Planted::NONE);
+    cluster.slow = Some(((id(2), id(0)), 260));
+    cluster.cut = vec![(id(1), id(0))];
+    cluster.pass(6_000);
+    assert!(cluster.detours().contains(&(0, 2, 4)), "{:?}", cluster.detours());
+    cluster.crash(3);
+    cluster.pass(15_000);
+    assert_eq!(cluster.detours(), [(0, 2, 3), (1, 1, 3)]);
+}

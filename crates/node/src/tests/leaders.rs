@@ -32,6 +32,8 @@ pub(super) struct Cluster {
     pub(super) cut: Vec<(NodeId, NodeId)>,
     /// A link that takes so many milliseconds, and what is on it with when it arrives.
     pub(super) slow: Option<((NodeId, NodeId), u64)>,
+    /// Or all links take so many.
+    pub(super) far: Option<u64>,
     late: VecDeque<(u64, (NodeId, NodeId, Packet))>,
     pub(super) narrow: BTreeMap<(NodeId, NodeId), narrow::Narrow>,
     /// A node that gets no turns.
@@ -77,6 +79,7 @@ impl Cluster {
             sides: Vec::new(),
             cut: Vec::new(),
             slow: None,
+            far: None,
             late: VecDeque::new(),
             narrow: BTreeMap::new(),
             stands: None,
@@ -134,6 +137,8 @@ impl Cluster {
             let held;
             (held, mail) = mail.into_iter().partition(|(from, to, _)| (*from, *to) == link);
             self.late.extend(held.into_iter().map(|it| (self.now + takes, it)));
+        } else if let Some(takes) = self.far {
+            self.late.extend(mail.drain(..).map(|it| (self.now + takes, it)));
         }
         while let Some((_, it)) = self.late.pop_front_if(|(at, _)| *at <= self.now) {
             mail.push_back(it);

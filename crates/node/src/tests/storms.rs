@@ -3,6 +3,7 @@
 use super::leaders::{Cluster, planted};
 use super::placement::{cluster, rests};
 use super::*;
+use alloc::collections::BTreeSet;
 use stdx::Mutant;
 
 impl Cluster {
@@ -52,6 +53,102 @@ fn fast_nodes_do_not_flood_slow_ones() {
     }
 }
 
+/// Three nodes whose many groups rest.
+fn at_rest(bug: Planted, partitions: u64) -> Cluster {
+    let mut cluster = Cluster::new(3, planted(bug));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE CREATE other PARTITIONS 4");
+    cluster.does(&format!("KEYSPACE CREATE many PARTITIONS {partitions}"));
+    cluster.pass(5_000);
+    cluster
+}
+
+impl Cluster {
+    /// How many groups no node leads.
+    fn unled(&self) -> usize {
+        let running = (0..self.nodes.len()).filter(|n| self.nodes[*n].is_some());
+        let groups = running.flat_map(|n| self.core(n).groups());
+        let led: BTreeSet<_> = groups.filter(|it| it.1.raft.is_leading()).map(|it| it.0).collect();
+        self.core(0).groups().filter(|it| !led.contains(&it.0)).count()
+    }
+
+    /// The same, added up over so many `seconds`.
+    fn outage(&mut self, seconds: u64) -> usize {
+        let second = |_| {
+            self.pass(1_000);
+            self.unled()
+        };
+        (0..seconds).map(second).sum()
+    }
+}
+
+/// On the real binary no node served for as long as anybody watched.
+#[test]
+fn two_nodes_do_not_flood_the_one_that_is_their_only_way() {
+    let outage = |bug| {
+        let mut cluster = at_rest(bug, 1_000);
+        cluster.costs = vec![1_000, 1_000, 120_000];
+        cluster.cut = vec![(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))];
+        cluster.pass(20_000);
+        cluster.outage(10)
+    };
+    let bugs = [Mutant::FloodDetour, Mutant::GossipInLine, Mutant::IgnoreLag];
+    assert_eq!(outage(Planted::NONE), 0);
+    bugs.into_iter().for_each(|bug| assert!(outage(Planted::one(bug)) > 500, "{bug:?}"));
+}
+
+#[test]
+fn a_majority_that_needs_a_swamped_node_elects_its_leaders() {
+    let outage = |bug| {
+        let mut cluster = at_rest(bug, 1_000);
+        cluster.costs = vec![1_000, 1_000, 400_000];
+        cluster.crash(1);
+        cluster.pass(20_000);
+        cluster.outage(10)
+    };
+    let bugs = [Mutant::CountOnTheDead, Mutant::IgnoreLag];
+    assert_eq!(outage(Planted::NONE), 0);
+    bugs.into_iter().for_each(|bug| assert!(outage(Planted::one(bug)) > 500, "{bug:?}"));
+}
+
+/// It falls among the elections that it has begun, and the swamp outlasts it.
+#[test]
+fn nobody_waits_for_a_candidate_that_has_fallen() {
+    let waiting = |bug| {
+        let mut cluster = at_rest(bug, 1_000);
+        cluster.costs = vec![200_000, 1_000, 200_000];
+        cluster.ask(1, "KEYSPACE CREATE more PARTITIONS 1000");
+        let backers = |cluster: &Cluster| {
+            let backs = |it: &crate::group::Group| it.info.keyspace.node_of(it.raft.backed()?);
+            cluster.core(0).groups().filter(|it| backs(it.1) == Some(NodeId(2))).count()
+        };
+        while backers(&cluster) < 100 {
+            assert!(cluster.now() < 20_000, "elections are too quick");
+            cluster.pass(1);
+        }
+        cluster.crash(1);
+        cluster.pass(8_000);
+        backers(&cluster)
+    };
+    let waiting = [Planted::NONE, Planted::one(Mutant::BackTheDead)].map(waiting);
+    assert!(waiting[0] < 50 && waiting[1] > 100, "{waiting:?}");
+}
+
+/// On the real binary, with a round trip of 200 ms, the last of a hundred groups took 14 to 27 s.
+#[test]
+fn far_voters_do_not_split_their_votes() {
+    let unled = |bug| {
+        let mut cluster = at_rest(bug, 300);
+        cluster.far = Some(100);
+        cluster.pass(3_000);
+        cluster.crash(2);
+        cluster.pass(1_500);
+        cluster.unled()
+    };
+    let unled = [Planted::NONE, Planted::one(Mutant::NeverCede)].map(unled);
+    assert!(unled[0] == 0 && unled[1] > 10, "{unled:?}");
+}
+
 /// How many of 200 groups are left with a node that pays `cost`, after so many `turns` of 10 ms with so many `writes`.
 fn left_with_a_slow_leader(bug: Planted, cost: u64, (turns, writes): (u64, u64)) -> usize {
     let mut cluster = Cluster::new(3, planted(bug));
@@ -99,7 +196,7 @@ fn a_swamped_leader_that_falls_is_not_waited_for() {
         cluster.does("KEYSPACE LEADER other TO 3");
         cluster.costs = vec![1_000, 1_000, 120_000];
         cluster.ask(1, "KEYSPACE CREATE many PARTITIONS 1000");
-        while !cluster.core(0).swamp.delays(NodeId(1), || Some(NodeId(3))) {
+        while !cluster.core(0).swamp.holds(NodeId(3)) {
             assert!(cluster.now() < 10_000, "it keeps up");
             cluster.pass(1);
         }

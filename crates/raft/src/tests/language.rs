@@ -131,7 +131,7 @@ impl Language for Words {
             ["read-here", context] => Request::ReadHere { context: number(context)? },
             ["go-quiet"] => Request::GoQuiet { without: NodeSet::new() },
             ["go-quiet", "without", silent] => Request::GoQuiet { without: ids(silent)? },
-            ["excuse", late] => Request::Excuse { peers: ids(late)? },
+            ["excuse", late] => Request::Excuse { peers: ids(late)?, lag: stdx::Duration::ZERO },
             ["peer-down", peer] => Request::PeerDown { peer: NodeId(number(peer)?) },
             ["peer-up", peer] => Request::PeerUp { peer: NodeId(number(peer)?) },
             ["change", to @ ..] => {

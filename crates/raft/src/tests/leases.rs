@@ -406,7 +406,8 @@ impl Trial {
                     let without = self.nodes.iter().copied().filter(silent).collect();
                     if self.excuses {
                         let peers = self.nodes.iter().copied().filter(|it| !silent(it)).collect();
-                        self.world.offer(id, Request::Excuse { peers });
+                        let lag = Duration::from_millis(id.0 * 400);
+                        self.world.offer(id, Request::Excuse { peers, lag });
                     }
                     self.world.request(id, Request::GoQuiet { without });
                 } else {
@@ -581,6 +582,16 @@ fn excuses_without_end_cost_neither_a_read_nor_progress() {
         rests += Trial { excuses: true, ..Trial::new(seed, sort, Planted::NONE) }.run(1000).rests;
     }
     assert!(rests > 1000, "{rests}");
+}
+
+#[test]
+#[should_panic(expected = "has a lease")]
+fn an_excuse_that_is_taken_for_an_answer_is_found() {
+    let planted = Planted::one(Mutant::ExcuseConfirms);
+    for seed in 0..200 {
+        let sort = Sort { faults: true, rests: true, changes: false };
+        Trial { excuses: true, ..Trial::new(seed, sort, planted) }.run(1000);
+    }
 }
 
 /// Here messages are lost and overtake each other, so heirs are told without the log.

@@ -25,6 +25,7 @@ mod shrinking;
 mod sleep;
 mod staleness;
 mod stalls;
+mod starved;
 mod witnesses;
 
 use std::sync::Once;

@@ -283,12 +283,9 @@ fn without_a_guarantee_its_anomaly_is_there() {
     for (name, level) in GUARANTEES {
         let others = GUARANTEES.iter().filter(|(other, _)| *other != name).map(|(name, _)| *name);
         let others = others.collect::<Vec<_>>().join(" ");
-        let found = (0..200).find_map(|seed| match judge(seed, &others, Planted::NONE, level) {
-            Judgement::Fails(witness) => Some((seed, witness)),
-            _ => None,
-        });
-        let (seed, witness) = found.unwrap_or_else(|| panic!("`{others}` is enough for {name}"));
-        println!("without {name}, seed {seed}: {}", witness.reason);
+        let shows =
+            |seed| matches!(judge(seed, &others, Planted::NONE, level), Judgement::Fails(_));
+        let seed = crate::recorded::seed("without", level, 0..2_000, shows);
         assert_eq!(judge(seed, "ryw mr mw wfr", Planted::NONE, level), Judgement::Holds);
     }
 }

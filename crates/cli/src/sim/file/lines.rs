@@ -70,6 +70,9 @@ pub(super) struct Nodes {
     #[serde(with = "SpreadWords")]
     pub(super) detect: Spread,
     pub(super) inbox: usize,
+    /// How many inputs a turn takes, if not as many as usual.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) batch: Option<usize>,
     pub(super) request_timeout: Span,
     pub(super) election: (Span, Span),
     pub(super) heartbeat: Span,
@@ -129,6 +132,7 @@ impl Nodes {
                 "1 to as many as there are nodes",
             ),
             (self.inbox == 0, "inbox", "1 at least"),
+            (self.batch == Some(0), "batch", "1 at least"),
             (self.heartbeat.0.is_zero(), "heartbeat", "a time that is not zero"),
             (self.election.0.0.is_zero(), "election", "times that are not zero"),
             (self.election.0.0 > self.election.1.0, "election", "the shorter time first"),

@@ -1,0 +1,21 @@
+//! Nodes that cannot keep up, amid the faults of any profile.
+
+use crate::{mutants::fails, recorded, seeds::hold};
+use stdx::{Mutant, Planted};
+use swarm::{Options, run_seed};
+
+#[test]
+fn promises_are_kept_by_nodes_that_cannot_keep_up() {
+    let events = ["nodes found slow", "ticks of swamped nodes", "ticks of abdicating nodes"];
+    hold(0..16, &events, Options::starved);
+}
+
+#[test]
+fn a_flood_is_found() {
+    for bug in [Mutant::Flood, Mutant::FloodDetour] {
+        let planted = Planted::one(bug);
+        recorded::seed("starved", bug, 0..3_000, |seed| {
+            fails(&run_seed(seed, Options { planted, ..Options::starved(seed) }))
+        });
+    }
+}
