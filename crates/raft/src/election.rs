@@ -153,6 +153,7 @@ impl Raft {
         if granted && self.cedes_to(from, (term, last)) {
             self.ceded = Some((term, from));
             self.role = Role::Follower { leader: None, incoming: None };
+            assert_eq!(self.backed(), Some(from), "it stands back for one, and waits for another");
         }
         let term = if granted { term } else { self.term };
         out.send(from, Message::PreVoteReply { term, granted });

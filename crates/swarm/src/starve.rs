@@ -1,7 +1,7 @@
 //! Nodes that cannot keep up: their deadlines are rationed, peers excuse them, and they abdicate.
 //!
 //! On real machines that takes thousands of groups, far more than a run has time for. So the scale is changed, as by
-//! FoundationDB's knobs (Zhou et al. 2021, section 4): a turn takes a few inputs, and some dozens of groups are a crowd.
+//! FoundationDB's knobs (Zhou et al. 2021, section 4): a turn takes a few inputs, and a few groups are a crowd.
 
 use crate::plan::Request;
 use crate::run::Run;
