@@ -3,7 +3,7 @@
 //!
 //! A snapshot is a sequence of `Chunk` records followed by raft's `Mark` record: it counts from the moment the
 //! mark is durable, and because the log keeps the order, the chunks are then durable as well. A chunk follows
-//! when the one before it is durable, so a snapshot never holds more than one chunk of the log's bandwidth.
+//! when the one before it is durable, so our own never holds more than one chunk of the log's bandwidth.
 
 mod crowd;
 mod line;
@@ -56,8 +56,9 @@ pub(crate) struct View {
     /// How long the group's log was at the last chunk, and how large the next is to be.
     logged: usize,
     chunk_bytes: usize,
-    /// When the last was due.
-    paced: Instant,
+    /// Since when its link is measured, with `bytes` then; and what that carried before, in half an election timeout.
+    paced: Option<(Instant, u64)>,
+    carried: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,20 +95,30 @@ impl View {
         }
         let since = logged.saturating_sub(core::mem::replace(&mut self.logged, logged));
         let usual = config.chunk_bytes;
-        let took = now.mono.since(core::mem::replace(&mut self.paced, now.mono));
         let (least, room) = match self.purpose {
             Purpose::Write { .. } => {
                 (since.saturating_mul(OUTRUN).clamp(usual / OWN_PART, usual), usize::MAX)
             }
             // Heartbeats wait behind it on the link.
             Purpose::Send { .. } | Purpose::Backup { .. } => {
-                let last = self.given.as_ref().map_or(0, |it| it.len() as u128);
-                let carried = last * (config.election.0 / 2).as_nanos() / took.as_nanos().max(1);
-                (usual, usize::try_from(carried).unwrap_or(usize::MAX))
+                (usual, self.carries(now.mono, config))
             }
         };
         let most = if config.planted.is(Mutant::FixedPieces) { usual } else { GROWTH * usual };
         self.chunk_bytes = room.min(since / 2).clamp(least, most);
+    }
+
+    /// What its link carries in half an election timeout. Several chunks may leave at once, so the last full heartbeat
+    /// counts, too.
+    fn carries(&mut self, now: Instant, config: &Config) -> usize {
+        let (since, before) = *self.paced.get_or_insert((now, self.bytes));
+        let bytes = u128::from(self.bytes - before) * (config.election.0 / 2).as_nanos();
+        let so_far = usize::try_from(bytes / now.since(since).as_nanos().max(1));
+        let so_far = so_far.unwrap_or(usize::MAX);
+        if now.since(since) >= config.heartbeat {
+            (self.paced, self.carried) = (Some((now, self.bytes)), so_far);
+        }
+        so_far.min(self.carried)
     }
 
     /// Makes and seals the next chunk, if there is one; missing while the engine reads it, or the one behind it.
@@ -231,7 +242,8 @@ impl Node {
             bytes,
             logged,
             chunk_bytes,
-            paced: Instant::default(),
+            paced: None,
+            carried: usize::MAX,
         };
         group.view = Some(Box::new(view));
     }

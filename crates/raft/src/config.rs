@@ -71,12 +71,12 @@ pub struct Config {
     pub planted: Planted,
 }
 
-/// Bounds on unacknowledged AppendEntries per follower.
+/// Bounds on unacknowledged AppendEntries per follower, and on chunks of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Inflight {
     /// Messages.
     pub messages: usize,
-    /// Bytes of entries.
+    /// Bytes of entries or chunks.
     pub bytes: usize,
 }
 

@@ -64,10 +64,7 @@ fn digest_leader(leader: &Leader, names: &Renaming, into: &mut Digest) {
                 (1u8, next).hash(into);
                 inflight.iter().for_each(|sent| sent.hash(into));
             }
-            Flow::Snapshot(transfer) => {
-                let mark = transfer.mark.as_ref().map(|mark| mark.index);
-                (2u8, transfer.id, mark, transfer.seq, transfer.chunk.is_some()).hash(into);
-            }
+            Flow::Snapshot(transfer) => (2u8, transfer.facts()).hash(into),
         }
     }
 }

@@ -10,7 +10,7 @@
 //!
 //! Nothing here bears on safety: to a follower that waits for room the network is slow.
 
-use crate::state::{Flow, Progress, Transfer};
+use crate::state::{Flow, Progress};
 use crate::step::Handled;
 use crate::{Entry, Ignored, LogId, Output, Raft};
 use protocol::{Effects, Instant, NodeId};
@@ -32,7 +32,9 @@ enum Due {
     Loaded(usize),
     /// A snapshot, which has yet to begin.
     Transfer,
-    /// Its next chunk, of so many bytes.
+    /// Its next chunk, which the host has to make.
+    Unmade,
+    /// One that it has made, of so many bytes.
     Chunk(usize),
 }
 
@@ -65,7 +67,7 @@ impl Raft {
                 self.log.batch(prev.index + 1, most).map(Entry::bytes).sum()
             }
             Some(Due::Loaded(bytes) | Due::Chunk(bytes)) => bytes,
-            Some(Due::Spooled(_) | Due::Transfer) | None => 0,
+            Some(Due::Spooled(_) | Due::Transfer | Due::Unmade) | None => 0,
         }
     }
 
@@ -79,8 +81,10 @@ impl Raft {
     fn due(&self, peer: NodeId) -> Option<Due> {
         let leader = self.leads().filter(|it| !it.thrift.spared.contains(peer))?;
         let progress = leader.followers.get(&peer)?;
-        if let Flow::Snapshot(Transfer { chunk, is_due: true, .. }) = &progress.flow {
-            return chunk.as_ref().map(|(bytes, _)| Due::Chunk(bytes.len()));
+        if let Flow::Snapshot(transfer) = &progress.flow {
+            let unmade =
+                transfer.wants_chunk(self.config.max_inflight.bytes).then_some(Due::Unmade);
+            return transfer.due().map(|bytes| Due::Chunk(bytes.len())).or(unmade);
         }
         let next = progress.takes(self.log.last().index, self.config.max_inflight)?;
         if let Some((_, entries)) = progress.loaded.as_deref().filter(|it| it.0.index + 1 == next) {
@@ -121,6 +125,7 @@ impl Raft {
                 self.send_entries(now, peer, *loaded.expect("they are due"), out);
             }
             Due::Transfer => self.start_transfer(peer, now, out),
+            Due::Unmade => self.ask_for_chunk(peer, out),
             Due::Chunk(_) => self.send_chunk(now, peer, out),
         }
     }
@@ -164,7 +169,7 @@ impl Progress {
         match &self.flow {
             Flow::Probe { asked, .. } => asked.is_some(),
             Flow::Replicate { inflight, .. } => !inflight.is_empty(),
-            Flow::Snapshot(transfer) => transfer.chunk.is_some() && !transfer.is_due,
+            Flow::Snapshot(transfer) => transfer.in_flight() > 0,
         }
     }
 }

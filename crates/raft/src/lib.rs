@@ -68,6 +68,7 @@
 //! | | witnesses: a vote and a log, no state | `witness` |
 //! | | what a replica is told when it starts | `config` |
 //! | 5 | compaction and snapshots in chunks | `snapshot` |
+//! | | how many chunks are on their way to a follower | `transfer` |
 //! | | entries that have left memory while a follower lacks them | `spool` |
 //! | 3.8 | what is on disk, and coming back from it | `recover` |
 //! | | the entries in memory | `log` |
@@ -120,6 +121,7 @@ mod spool;
 mod state;
 mod step;
 mod thrift;
+mod transfer;
 mod witness;
 
 #[cfg(test)]

@@ -128,7 +128,7 @@ pub enum Message {
         term: u64,
         /// The transfer answered.
         transfer: u64,
-        /// The chunk expected next; 0 if the follower has lost the transfer and it must start over.
+        /// The chunk expected next; 0 if the follower lacks one before the chunk that it answers.
         next: u64,
     },
     /// A follower asks up to where it must have applied for a linearizable read (section 6.4).

@@ -1,13 +1,15 @@
 //! Log compaction and InstallSnapshot in chunks: chapter 5.
 //!
 //! The host makes, freezes, stages and applies snapshots; here is only who needs which chunk, and what the log
-//! becomes. A leader has one chunk in flight per follower. A transfer has a number of its own within the
+//! becomes. How many chunks travel at once, `transfer` says. A transfer has a number of its own within the
 //! leader's term, so that chunks of an earlier attempt are known by name.
 
 use crate::log::{Log, Room};
-use crate::state::{Flow, Incoming, Progress, Role, Transfer};
+use crate::state::{Flow, Incoming, Progress, Role};
 use crate::step::Handled;
+use crate::transfer::Transfer;
 use crate::{Ignored, LogId, Mark, Message, Output, Raft, Record};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId};
 use stdx::Bytes;
@@ -198,8 +200,7 @@ impl Raft {
         }
         leader.transfers += 1;
         let id = leader.transfers;
-        let transfer =
-            Transfer { id, mark: None, seq: 0, chunk: None, is_due: false, sent: now, tries: 0 };
+        let transfer = Box::new(Transfer::new(id, now));
         (progress.flow, progress.loaded) = (Flow::Snapshot(transfer), None);
         // Early: it asks the host for committed state.
         out.output_early(Output::NeedChunk { to: peer, transfer: id, seq: 0 });
@@ -211,7 +212,7 @@ impl Raft {
         to: NodeId,
         (id, seq): Place,
         mark: Mark,
-        (bytes, last): (Bytes, bool),
+        chunk: (Bytes, bool),
         out: &mut Effects<Raft>,
     ) -> Handled {
         let (base, commit) = (self.log.base().index, self.commit);
@@ -220,7 +221,7 @@ impl Raft {
         }
         let progress = self.leader_mut()?.followers.get_mut(&to).ok_or(Ignored::NotAMember)?;
         let transfer = progress.transfer(id)?;
-        if transfer.seq != seq || transfer.chunk.is_some() {
+        if transfer.lacks() != Some(seq) {
             return Err(Ignored::Duplicate);
         }
         let same = transfer.mark.as_ref().is_none_or(|chosen| *chosen == mark);
@@ -230,10 +231,16 @@ impl Raft {
             self.start_transfer(to, now, out);
             return Err(Ignored::UselessMark);
         }
-        (transfer.mark, transfer.chunk) = (Some(mark), Some((bytes, last)));
-        (transfer.is_due, transfer.tries) = (true, 0);
+        transfer.load(mark, chunk);
         self.feed(to, now, out);
         Ok(())
+    }
+
+    pub(crate) fn ask_for_chunk(&mut self, to: NodeId, out: &mut Effects<Raft>) {
+        let progress = self.progress_mut(to).expect("a follower for each peer");
+        let Flow::Snapshot(transfer) = &mut progress.flow else { panic!("a chunk of no snapshot") };
+        // Early: it asks the host for committed state.
+        out.output_early(Output::NeedChunk { to, transfer: transfer.id, seq: transfer.ask() });
     }
 
     /// The chunk that is due leaves.
@@ -241,10 +248,9 @@ impl Raft {
         let (term, round) = (self.term, self.leads().expect("it feeds").reads.round);
         let progress = self.progress_mut(to).expect("a follower for each peer");
         let Flow::Snapshot(transfer) = &mut progress.flow else { panic!("a chunk of no snapshot") };
-        assert!(transfer.is_due, "a chunk is sent again, and was not lost");
-        (transfer.is_due, transfer.sent, progress.sent_after) = (false, now, round);
-        let Transfer { id, mark, seq, chunk, .. } = transfer.clone();
-        let (mark, (bytes, last)) = mark.zip(chunk).expect("it is due");
+        let (seq, bytes, last) = transfer.send(now);
+        let (id, mark) = (transfer.id, transfer.mark.clone().expect("a chunk has its mark"));
+        progress.sent_after = round;
         // Early: committed state, whatever this replica forgets.
         out.send_early(to, Message::Chunk { term, transfer: id, mark, seq, bytes, last });
     }
@@ -255,25 +261,16 @@ impl Raft {
         let patience = self.config.election.0;
         let progress = self.progress_mut(to).expect("a follower for each peer");
         let Flow::Snapshot(transfer) = &mut progress.flow else { return };
-        if transfer.is_due || now.since(transfer.sent) < patience {
+        if transfer.due().is_some() || now.since(transfer.moved) < patience {
             return;
         }
-        transfer.sent = now;
+        transfer.moved = now;
         transfer.tries += 1;
         assert!(transfer.tries <= TRIES + 1, "a transfer has outlived its tries");
-        match transfer.chunk {
-            _ if transfer.tries > TRIES => self.start_transfer(to, now, out),
-            Some(_) => transfer.is_due = true,
-            // The host lets it wait, or has dropped its view: then the tries end it. Early: it asks the host for
-            // committed state.
-            None => {
-                out.output_early(Output::NeedChunk {
-                    to,
-                    transfer: transfer.id,
-                    seq: transfer.seq,
-                });
-            }
+        if transfer.tries > TRIES {
+            return self.start_transfer(to, now, out);
         }
+        transfer.go_back();
     }
 
     /// A follower that has died in mid-transfer must not keep the host's view frozen.
@@ -301,24 +298,21 @@ impl Raft {
         next: u64,
         out: &mut Effects<Raft>,
     ) -> Handled {
-        let transfer = self.heard_from(from, now)?.transfer(id)?;
-        let Some((_, last)) = transfer.chunk else { return Err(Ignored::StaleReply) };
-        if next == 0 && transfer.seq > 0 {
-            // The follower restarted and has lost what it staged.
-            self.start_transfer(from, now, out);
-            return Ok(());
+        self.heard_from(from, now)?;
+        let Role::Leader(leader) = &mut self.role else { panic!("only a leader hears followers") };
+        let transfer = leader.followers.get_mut(&from).expect("just heard").transfer(id)?;
+        match next {
+            _ if transfer.expects(next) => transfer.acknowledge(now, next, &self.config),
+            1.. => return Err(Ignored::StaleReply),
+            0 if transfer.seq == 0 || transfer.in_flight() == 0 => return Err(Ignored::StaleReply),
+            0 => {
+                if transfer.take_refusal() || self.config.planted.is(Mutant::GapStartsOver) {
+                    // It has restarted, and lost what it staged.
+                    self.start_transfer(from, now, out);
+                }
+            }
         }
-        if next != transfer.seq + 1 {
-            return Err(Ignored::StaleReply);
-        }
-        if last {
-            return Ok(()); // It installs; its AppendAck ends the transfer.
-        }
-        (transfer.sent, transfer.tries) = (now, 0);
-        transfer.seq = next;
-        (transfer.chunk, transfer.is_due) = (None, false);
-        // Early: it asks the host for committed state.
-        out.output_early(Output::NeedChunk { to: from, transfer: id, seq: next });
+        self.feed(from, now, out);
         Ok(())
     }
 

@@ -7,13 +7,13 @@ use crate::quiet::Rest;
 use crate::recover::Kept;
 use crate::sick::Disk;
 use crate::thrift::Thrift;
+use crate::transfer::Transfer;
 use crate::witness::Forgettable;
 use crate::{Config, Ignored, LogId, Mark, Output};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use protocol::{Effects, Instant, Mutant, NodeId, NodeSet, Position, Prng};
-use stdx::Bytes;
 
 /// A Raft replica.
 #[derive(Clone, Debug)]
@@ -184,24 +184,7 @@ pub(crate) enum Flow {
     /// refused, or lost (`flow`).
     Replicate { next: u64, inflight: VecDeque<(u64, usize)>, moved: Instant },
     /// The follower needs entries that are gone. Left when it acknowledges the snapshot, or more.
-    Snapshot(Transfer),
-}
-
-/// The sending side of a snapshot: one chunk at a time.
-#[derive(Clone, Debug)]
-pub(crate) struct Transfer {
-    pub(crate) id: u64,
-    /// Chosen by the host with chunk 0.
-    pub(crate) mark: Option<Mark>,
-    pub(crate) seq: u64,
-    /// The chunk in flight, or none while the host is asked for it; and whether it is the last.
-    pub(crate) chunk: Option<(Bytes, bool)>,
-    /// Whether that chunk has yet to leave, for the first time or once more.
-    pub(crate) is_due: bool,
-    /// When something of this transfer last moved.
-    pub(crate) sent: Instant,
-    /// How often that was waited for in vain.
-    pub(crate) tries: u32,
+    Snapshot(Box<Transfer>),
 }
 
 /// Reads waiting for proof that this replica still led when they arrived.
@@ -481,10 +464,7 @@ impl Raft {
                     assert!(*next > matched, "{id}: next {next} <= matched {matched}");
                     assert!(*next <= last.index + 1, "{id}: next {next} > last {}", last.index);
                 }
-                Flow::Snapshot(t) => {
-                    assert!(t.mark.is_some() || t.chunk.is_none(), "{id}: a chunk of nothing");
-                    assert!(t.chunk.is_some() || !t.is_due, "{id}: no chunk, and it is due");
-                }
+                Flow::Snapshot(transfer) => transfer.check(),
             }
         }
         for (round, index, _) in &leader.reads.asked {

@@ -495,6 +495,12 @@ pub enum Mutant {
     AlwaysCede,
     /// node: a candidate asks a swamped voter again and again, since a dead one could vote instead.
     CountOnTheDead,
+    /// raft: one chunk of a snapshot travels at a time, however far.
+    StopAndWait,
+    /// raft: more chunks of a snapshot travel at once, however late they are acknowledged.
+    WindowIgnoresDelay,
+    /// raft: a snapshot starts over when one of the chunks that travel together is lost.
+    GapStartsOver,
     /// node: who has voted waits for a candidate whose node is not heard.
     BackTheDead,
     /// node: a peer is not excused though all that it says goes through a node that cannot keep up.

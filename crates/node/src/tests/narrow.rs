@@ -1,5 +1,7 @@
 //! A node behind links that carry little: it catches up at their speed, is heard meanwhile, and slows nobody.
 
+mod far;
+
 use super::leaders::{Cluster, planted};
 use super::*;
 use crate::{Content, DEFAULT_GROUP};
@@ -17,6 +19,8 @@ pub(super) struct Narrow {
     /// Whether its sender is kept in the dark about it.
     pub(super) is_untold: bool,
     is_stalled: bool,
+    /// It only counts.
+    is_wide: bool,
     queue: VecDeque<(u64, Packet)>,
     /// The most bytes that have waited, and the bytes of all messages that have a value in them.
     longest: u64,
@@ -36,7 +40,8 @@ impl Narrow {
 
     /// What arrives in this millisecond.
     pub(super) fn carry(&mut self) -> impl Iterator<Item = Packet> {
-        let rate = if self.is_stalled { 0 } else { RATE };
+        let rate = if self.is_wide { self.bytes.queued } else { RATE };
+        let rate = if self.is_stalled { 0 } else { rate };
         self.bytes.carried = self.bytes.queued.min(self.bytes.carried + rate);
         let arrived = self.queue.partition_point(|(end, _)| *end <= self.bytes.carried);
         self.queue.drain(..arrived).map(|(_, packet)| packet)

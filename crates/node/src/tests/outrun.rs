@@ -245,9 +245,11 @@ fn a_leader_stays_while_its_keys_are_copied() {
     }
 }
 
+/// A round has four times as much as all the chunks that may travel together, or eight times the largest.
 #[test]
 fn a_snapshot_keeps_up_with_rounds_that_are_larger_than_its_chunks() {
-    for (planted, comes) in [(Planted::NONE, true), (Planted::one(Mutant::FixedPieces), false)] {
+    let bugs = [Mutant::FixedPieces, Mutant::StopAndWait].map(Planted::one);
+    for (planted, comes) in [(Planted::NONE, true), (bugs[0], false), (bugs[1], false)] {
         let mut trio =
             Trio::with(1 << 20, |n| Config { planted, snapshot_bytes: 64 << 10, ..narrow(n) });
         trio.turns(2_000);
@@ -255,7 +257,7 @@ fn a_snapshot_keeps_up_with_rounds_that_are_larger_than_its_chunks() {
         trio.cut = Some(NodeId(lagging as u64 + 1));
         for round in 0..1_200 {
             let pair = |n| format!(" {}-{n} {}", round % 8, "v".repeat(200));
-            let line = format!("MSET{}", (0..80).map(pair).collect::<String>());
+            let line = format!("MSET{}", (0..320).map(pair).collect::<String>());
             assert_eq!(trio.run(leader, 1, &[&line]), "+OK");
             trio.cut = trio.cut.filter(|_| round < 100);
         }
@@ -331,6 +333,9 @@ fn writers_give_way_to_a_learner_that_does_not_gain() {
 #[test]
 fn but_not_for_long_if_that_is_in_vain() {
     let (mut trio, leader, learner) = with_a_learner(Planted::NONE);
-    let [tried, then] = [12_000, 4_000].map(|it| trio.writes_beside(leader, (learner, 1_000), it));
-    assert!((1_500..5_500).contains(&tried) && then == 2_000, "{tried} of 6,000, {then} of 2,000");
+    let [tried, then] = [11_000, 2_000].map(|it| trio.writes_beside(leader, (learner, 1_000), it));
+    assert!((1_500..5_000).contains(&tried) && then == 1_000, "{tried} of 5,500, {then} of 1,000");
+    // By each snapshot that reaches it, it gains for a moment, and is waited for so long.
+    let later = trio.writes_beside(leader, (learner, 1_000), 20_000);
+    assert!(trio.received(learner) && later > 9_000, "{later} of 10,000");
 }

@@ -39,6 +39,8 @@ pub(super) struct Seen {
     /// Entries that came back from a spool; spools that ran full.
     pub unspooled: u64,
     pub overrun: u64,
+    /// Chunks that were asked for while others travelled.
+    pub together: u64,
 }
 
 impl Seen {
@@ -59,6 +61,7 @@ impl Seen {
         self.stood_in += other.stood_in;
         self.unspooled += other.unspooled;
         self.overrun += other.overrun;
+        self.together += other.together;
     }
 }
 
@@ -89,7 +92,10 @@ pub(super) struct Trial {
     pub seen: Seen,
 }
 
-const CHUNKS: u64 = 3;
+/// Of the snapshot up to `index`. Some have enough for several to travel at once.
+fn chunks(index: u64) -> u64 {
+    if index.is_multiple_of(3) { 12 } else { 3 }
+}
 
 /// In worlds with witnesses: one of the founders, and one who may join.
 fn is_witness(id: NodeId) -> bool {
@@ -508,14 +514,23 @@ impl Trial {
                 let is_hollow = core.is_witness(to);
                 let index = if is_hollow { core.commit_index() } else { index };
                 let mark = self.mark(index);
-                let (bytes, last) = ([0u8].as_slice().into(), seq + 1 == CHUNKS || is_hollow);
+                let bytes = seq.to_le_bytes().as_slice().into();
+                let last = seq + 1 >= chunks(index) || is_hollow;
+                let flight = core.leads().and_then(|it| it.followers.get(&to));
+                self.seen.together +=
+                    u64::from(seq > 0 && flight.is_some_and(|it| it.awaits_answer()));
                 self.world.request(node, Request::Chunk { to, transfer, mark, seq, bytes, last });
             }
             Output::Spool { prev, entries } => self.spool(node, prev, entries),
             Output::NeedRoom { to, .. } => self.loads.push((node, Request::Room { to })),
             Output::NeedEntries { to, next } => self.load(node, to, next),
-            Output::Chunk { mark, last: true, .. } => {
-                self.world.request(node, Request::Installed { mark });
+            Output::Chunk { mark, seq, bytes, last, .. } => {
+                assert_eq!(*bytes, seq.to_le_bytes(), "a chunk under another's number");
+                let is_hollow = self.witnesses && is_witness(node);
+                assert_eq!(last, seq + 1 == chunks(mark.index) || is_hollow, "chunk {seq}");
+                if last {
+                    self.world.request(node, Request::Installed { mark });
+                }
             }
             Output::Install { mark } => {
                 assert_eq!(self.mark(mark.index), mark, "a snapshot of another history");
@@ -527,7 +542,6 @@ impl Trial {
             Output::Appended { .. }
             | Output::Refused { .. }
             | Output::TransferOver { .. }
-            | Output::Chunk { .. }
             | Output::Discard { .. }
             | Output::Leader { .. } => {}
         }
@@ -808,7 +822,7 @@ fn random_worlds_are_safe_and_recover() {
     }
     assert!(sum.elections > 300 && sum.committed > 3000 && sum.reads > 300, "{sum:?}");
     assert!(sum.truncated > 20 && sum.installed > 20 && sum.compactions > 300, "{sum:?}");
-    assert!(sum.lost_records > 100 && sum.restarts > 300, "{sum:?}");
+    assert!(sum.lost_records > 100 && sum.restarts > 300 && sum.together > 50, "{sum:?}");
 }
 
 #[test]
