@@ -193,6 +193,15 @@ impl Node {
         true
     }
 
+    /// Whether a packet may be heard before those of its sender that came earlier. Not the first of a life: that is
+    /// compared with what the life before has vouched for, and whatever of that still waits is not heard afterwards.
+    pub(crate) fn may_pass_promises(&self, from: NodeId, packet: &Packet) -> bool {
+        let is_known =
+            |it: &Known| (it.identity.disk, it.identity.life) == (packet.disk, packet.life);
+        self.peers.get(&from).is_some_and(is_known)
+            || self.config.planted.is(Mutant::NewLifeOvertakes)
+    }
+
     /// Whether a packet of another life comes from a later one of the same log.
     fn is_heir(
         &mut self,

@@ -86,8 +86,10 @@ impl Protocol for Node {
         self.first_hop(to, packet)
     }
 
-    fn is_urgent(&self, packet: &Packet) -> bool {
-        crate::swamp::overtakes(&packet.content) && !self.config.planted.is(Mutant::GossipInLine)
+    fn is_urgent(&self, from: NodeId, packet: &Packet) -> bool {
+        crate::swamp::overtakes(&packet.content)
+            && self.may_pass_promises(from, packet)
+            && !self.config.planted.is(Mutant::GossipInLine)
     }
 
     fn deadline(&self) -> Option<Instant> {

@@ -174,7 +174,7 @@ impl<P: Protocol> Host<P> {
         if from == self.me || self.room() == 0 || self.stopped {
             return false;
         }
-        if self.inputs.len() >= self.effects.batch && self.core.is_urgent(&message) {
+        if self.inputs.len() >= self.effects.batch && self.core.is_urgent(from, &message) {
             self.inputs.insert(self.urgent, Input::Message { from, message });
             self.urgent += 1;
         } else {

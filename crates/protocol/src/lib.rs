@@ -68,7 +68,7 @@ pub trait Protocol: Sized + Clone {
 
     /// Whether a message is to overtake a backlog of inputs, as a network may let it. Only few may be: all else waits
     /// for them.
-    fn is_urgent(&self, _message: &Self::Message) -> bool {
+    fn is_urgent(&self, _from: NodeId, _message: &Self::Message) -> bool {
         false
     }
 

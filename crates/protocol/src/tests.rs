@@ -57,7 +57,7 @@ impl Protocol for Core {
             Input::Deadline => {}
         }
     }
-    fn is_urgent(&self, message: &Number) -> bool {
+    fn is_urgent(&self, _: NodeId, message: &Number) -> bool {
         message.0 >= 900
     }
     fn deadline(&self) -> Option<Instant> {

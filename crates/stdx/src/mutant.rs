@@ -111,6 +111,8 @@ pub enum Mutant {
     TrustBareCommit,
     /// node: a node that was just started votes and acknowledges before any peer could say that it has forgotten.
     NoProbation,
+    /// node: the first word of a peer's new life overtakes the promises of its last, in a backlog.
+    NewLifeOvertakes,
     /// node: a new leader of the catalog changes its members by what it has applied so far.
     StewardTooSoon,
     /// node: the feature level is raised as soon as the catalog's leader speaks it.

@@ -421,3 +421,33 @@ fn a_follower_whose_engine_hangs_takes_no_more_than_it_may_hold() {
     };
     assert!((0..20_000).any(caught_up));
 }
+
+/// The first and the second node acknowledge a write. The third has not read yet how far the second's log has got, when
+/// the first is lost and the second is put back on a copy. What the third answers to a read then.
+fn read_behind_a_backlog(bug: Planted) -> String {
+    let mut cluster = leaders::Cluster::new(3, leaders::planted(bug));
+    cluster.pass(3_000);
+    cluster.does("KEYSPACE LEADER default TO 1");
+    cluster.does("SET k old");
+    cluster.pass(2_000);
+    let copy = cluster.running(1).1.disk().clone();
+    cluster.running(2).0.set_batch(4);
+    (cluster.stands, cluster.cut) = (Some(2), vec![(NodeId(1), NodeId(3))]);
+    cluster.pass(2_000);
+    (0..20).for_each(|_| cluster.does("SET k new"));
+    cluster.pass(1_000);
+    [0, 1].into_iter().for_each(|n| cluster.crash(n));
+    cluster.down[1] = Some(copy);
+    cluster.start(1);
+    cluster.pass(1_000);
+    cluster.stands = None;
+    cluster.pass(3_000);
+    cluster.timed(2, "GET k").0
+}
+
+#[test]
+fn a_copy_is_compared_with_promises_that_wait_in_a_backlog() {
+    let answer = read_behind_a_backlog(Planted::NONE);
+    assert!(answer.starts_with("-CLUSTERDOWN"), "{answer}");
+    assert_eq!(read_behind_a_backlog(Planted::one(Mutant::NewLifeOvertakes)), "$3\r\nold\r\n");
+}

@@ -181,7 +181,7 @@ impl Story {
 }
 
 impl Cluster {
-    fn running(&mut self, n: usize) -> &mut (Host<Node>, Log<SimDisk>) {
+    pub(super) fn running(&mut self, n: usize) -> &mut (Host<Node>, Log<SimDisk>) {
         self.nodes[n].as_mut().expect("it runs")
     }
 
