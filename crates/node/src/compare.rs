@@ -30,7 +30,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use protocol::{Effects, Input};
 use rebuild::Rebuild;
 pub(crate) use scan::Scan;
-use stdx::{Duration, NodeId, Now};
+use stdx::{Duration, Mutant, NodeId, Now};
 use vetting::Vetting;
 
 /// How often replicas are compared.
@@ -136,6 +136,12 @@ impl Node {
         }
     }
 
+    /// Leaders compare nodes, and one whose catalog is behind may mean a replica that a witness has succeeded here.
+    fn has_sum(&self, id: GroupId) -> bool {
+        let takes_part = self.config.planted.is(Mutant::WitnessSums);
+        self.groups.get(&id).is_some_and(|it| !it.info.is_witness() || takes_part)
+    }
+
     /// A leader wants this replica's sum at `index`.
     pub(crate) fn compare_at(
         &mut self,
@@ -143,7 +149,10 @@ impl Node {
         (index, from): (u64, NodeId),
         out: &mut Effects<Node>,
     ) {
-        let Some(group) = self.groups.get_mut(&id) else { return };
+        if !self.has_sum(id) {
+            return;
+        }
+        let group = self.groups.get_mut(&id).expect("just seen");
         if group.machine.applied() <= index && group.info.keyspace.replica_on(from).is_some() {
             group.compared.due = Some((index, from));
             self.sum_if_due(id, out);
@@ -244,7 +253,9 @@ impl Node {
         index: u64,
         out: &mut Effects<Node>,
     ) {
-        self.set_aside(now, id, |keyspace| Event::Diverged { keyspace, index }, out);
+        if self.has_sum(id) {
+            self.set_aside(now, id, |keyspace| Event::Diverged { keyspace, index }, out);
+        }
     }
 
     /// An operator says that this replica is wrong. It must follow a leader, whose state it takes.

@@ -351,6 +351,8 @@ pub enum Mutant {
     WitnessServes,
     /// raft: a witness takes a snapshot for entries that it holds, and others may need.
     WitnessTakesSnapshot,
+    /// node: a witness says what its empty state sums up to, and goes into quarantine for it.
+    WitnessSums,
     /// raft: voters change although the new ones lack what a witness has forgotten.
     ChangeBeforeStored,
     /// node: the view of a transfer that was begun anew stays frozen when the new one ends.

@@ -14,10 +14,12 @@ const OPERATOR: u64 = 68;
 
 impl Options {
     /// The worlds of [`Options::rot`], with nodes that starve; half of them hold leases. A verdict takes seconds, which
-    /// other faults seldom leave: two worlds in five have none but a rough network.
+    /// other faults seldom leave: two worlds in five have none but a rough network. In one of ten a disk is put back,
+    /// which a peer may know by no more than what it has yet to read.
     pub fn starved(seed: u64) -> Options {
         let leases = (seed % 2 == 1).then_some(true);
-        let profile = (seed % 5 < 2).then_some(Profile::Rough);
+        let restored = (seed % 10 == 8).then_some(Profile::Restored);
+        let profile = (seed % 5 < 2).then_some(Profile::Rough).or(restored);
         Options { profile, starved: true, leases, ..Options::rot(seed) }
     }
 }

@@ -3,11 +3,11 @@
 mod doubt;
 mod flips;
 
-use super::{Trio, config, on_disk};
+use super::{Trio, config, leaders, on_disk};
 use crate::compare::PERIOD;
 use crate::message::Content;
 use crate::proposal::Operation;
-use crate::{CATALOG_GROUP, Config, DEFAULT_GROUP, Event, GroupId, Machine};
+use crate::{CATALOG_GROUP, Config, DEFAULT_GROUP, Event, GroupId, Machine, Output};
 use protocol::Host;
 use stdx::{Mutant, NodeId, Planted};
 
@@ -672,4 +672,32 @@ fn other_keyspaces_do_not_pay_for_it() {
     });
     assert_eq!(trio.scans(), [0]);
     assert_eq!(trio.told(n, |it| matches!(it, Event::SumWrong { .. })), 1);
+}
+
+/// As a leader does whose catalog still has a full replica on that node. The swarm found it.
+#[test]
+fn a_witness_neither_gives_a_sum_nor_is_outvoted() {
+    for bug in [Planted::NONE, Planted::one(Mutant::WitnessSums)] {
+        let mut cluster = leaders::Cluster::new(3, leaders::planted(bug));
+        cluster.pass(3_000);
+        cluster.does("KEYSPACE CREATE k REPLICATION raft N=3 WITNESS");
+        cluster.does("SET k:a 1");
+        cluster.pass(11_000);
+        let (group, leader) = cluster.leaders().pop_last().expect("it is led");
+        let is_witness = |n: &usize| cluster.core(*n).groups[&group].info.is_witness();
+        let witness = (0..3).find(is_witness).expect("one is");
+        let index = cluster.core(leader).groups[&group].machine.applied();
+        let tell = |cluster: &mut leaders::Cluster, word| {
+            let packet = cluster.core(leader).packet(word);
+            cluster.running(witness).0.receive(NodeId(leader as u64 + 1), packet);
+            cluster.pass(100);
+        };
+        tell(&mut cluster, Content::Compare { group, index });
+        let sums = cluster.core(leader).groups[&group].compared.sums.len();
+        tell(&mut cluster, Content::Diverged { group, index });
+        let is_accused =
+            |it: &(usize, Output)| matches!(it.1, Output::Event(Event::Diverged { .. }));
+        let expected = if bug == Planted::NONE { (2, false) } else { (3, true) };
+        assert_eq!((sums, cluster.told.iter().any(is_accused)), expected);
+    }
 }

@@ -2,7 +2,7 @@
 
 use crate::{mutants::fails, recorded, seeds::hold};
 use stdx::{Mutant, Planted};
-use swarm::{Options, run_seed};
+use swarm::{Options, Profile, run_seed};
 
 #[test]
 fn promises_are_kept_by_nodes_that_cannot_keep_up() {
@@ -18,4 +18,17 @@ fn a_flood_is_found() {
             fails(&run_seed(seed, Options { planted, ..Options::starved(seed) }))
         });
     }
+}
+
+#[test]
+fn a_copy_that_is_believed_behind_a_backlog_is_found() {
+    let bug = Mutant::NewLifeOvertakes;
+    let world = |seed, planted| {
+        run_seed(
+            seed,
+            Options { planted, profile: Some(Profile::Restored), ..Options::starved(seed) },
+        )
+    };
+    let seed = recorded::seed("starved", bug, 0..4_000, |it| fails(&world(it, Planted::one(bug))));
+    assert!(!fails(&world(seed, Planted::NONE)), "seed {seed} fails without the bug");
 }
