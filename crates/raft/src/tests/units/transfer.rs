@@ -1,6 +1,10 @@
 //! How many chunks of a snapshot travel at once, and what a loss does to that.
 
-use super::*;
+use super::{Bench, PEER, at, members};
+use crate::state::Flow;
+use crate::{Mark, Message, Output, Request};
+use alloc::boxed::Box;
+use protocol::Input;
 
 /// A leader whose follower needs a snapshot, 100 ms there and back, and has acknowledged chunks 0 and 1.
 struct Far {
@@ -100,4 +104,20 @@ fn chunks_travel_alone_for_twice_as_long_after_each_loss() {
 fn a_chunk_may_take_half_of_a_round_trip_longer_than_the_quickest() {
     let travel = |took| Far::with(took).stands().2;
     assert_eq!([[200, 255], [200, 305], [2, 4], [1_000, 1_200]].map(travel), [2, 1, 1, 1]);
+}
+
+#[test]
+fn a_chunk_that_goes_again_is_not_the_last_because_the_last_has_left() {
+    let mut far = Far::new();
+    let flow = &mut far.bench.core.progress_mut(PEER).expect("the peer").flow;
+    let Flow::Snapshot(transfer) = flow else { panic!("{flow:?}") };
+    transfer.load(Far::mark(), (b"z".as_slice().into(), true));
+    transfer.go_back();
+    let (now, config) = (at(2_000).mono, crate::Config::new(PEER, super::voters(2)));
+    let sent = [(); 3].map(|()| {
+        let (seq, _, last) = transfer.send(now);
+        transfer.acknowledge(now, seq + 1, &config);
+        (seq, last)
+    });
+    assert_eq!(sent, [(2, false), (3, false), (4, true)]);
 }
