@@ -123,7 +123,8 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
                 arguments.worlds = Worlds::named(other).ok_or(format!(
                     "no argument `{other}`; known: --seeds FROM..TO, --jobs N, --minutes N, --mutants, \
                      --quorums, --contracts, --members, --witnesses, --large, --rebuilds, --rot, --misreads, \
-                     --backups, --narrow, --stalls, --sleepy, --starved, --hasty, --queues, --cramped, --seed N"
+                     --backups, --narrow, --stalls, --sleepy, --starved, --hasty, --queues, --cramped, --crossed, \
+                     --seed N"
                 ))?;
             }
         }

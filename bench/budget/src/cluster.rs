@@ -90,6 +90,7 @@ fn config(node: u64, others_wait: u64) -> Config {
         zone: String::new(),
         max_value: 16 << 20,
         election: (Duration::from_millis(300), wait),
+        usual_election: None,
         heartbeat: Duration::from_millis(50),
         crowd: node::CROWD,
         detector: node::Detector::default(),

@@ -43,6 +43,7 @@ pub(crate) struct Config {
     pub(crate) rebalance: bool,
     pub(crate) clock_error: Option<Duration>,
     pub(crate) request_timeout: Duration,
+    pub(crate) election_timeout: Option<Duration>,
     pub(crate) requirepass: Option<String>,
     pub(crate) cluster_mode: bool,
     pub(crate) pipeline_order: Order,
@@ -156,6 +157,8 @@ struct File {
     clock_error: Option<Duration>,
     #[serde(default, deserialize_with = "span")]
     request_timeout: Option<Duration>,
+    #[serde(default, deserialize_with = "election_timeout")]
+    election_timeout: Option<Duration>,
     requirepass: Option<Spanned<String>>,
     #[serde(default)]
     cluster_mode: bool,
@@ -219,6 +222,7 @@ impl Config {
         }
         let contract = read.default_contract.map(|words| source.contract(&words, read.join.len()));
         let max_value = read.max_value.map_or(Ok(nodes::MAX_VALUE), usize::try_from);
+        let usual = nodes::request_timeout(read.election_timeout);
         Ok(Config {
             cluster: cluster.into_inner(),
             node,
@@ -236,7 +240,8 @@ impl Config {
             replace_after: read.replace_after,
             rebalance: read.rebalance.unwrap_or(true),
             clock_error: read.clock_error,
-            request_timeout: read.request_timeout.unwrap_or(nodes::REQUEST_TIMEOUT),
+            request_timeout: read.request_timeout.unwrap_or(usual),
+            election_timeout: read.election_timeout,
             requirepass: read.requirepass.map(Spanned::into_inner),
             cluster_mode: read.cluster_mode,
             hang_up: read.hang_up,
@@ -376,6 +381,11 @@ fn time(text: &str) -> Option<Duration> {
 
 fn span<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
     parsed(from, "a time above zero, such as \"5s\" or \"500ms\"", time).map(Some)
+}
+
+fn election_timeout<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
+    let read = |text: &str| time(text).filter(|it| nodes::ELECTION_TIMEOUTS.contains(it));
+    parsed(from, "a time from \"300ms\" to \"5s\"", read).map(Some)
 }
 
 fn scrub<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {

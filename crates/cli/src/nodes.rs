@@ -2,6 +2,7 @@
 
 use crate::{Failure, out};
 use server::NodeHandle;
+use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use stdx::{NodeId, Planted, WallClock};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -10,6 +11,8 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Raft's election timeouts and heartbeat (architecture.md section 4).
 const ELECTION: (Duration, Duration) = (Duration::from_millis(300), Duration::from_millis(600));
+/// What the shortest may be set to. Never less: the leases of other nodes, and of older versions, rest on that.
+pub(crate) const ELECTION_TIMEOUTS: RangeInclusive<Duration> = ELECTION.0..=Duration::from_secs(5);
 const HEARTBEAT: Duration = Duration::from_millis(50);
 /// How long a request may take unless the configuration says otherwise.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,6 +40,7 @@ pub(crate) fn config(cluster: &str, node: NodeId, members: Vec<node::Member>) ->
         clients: Default::default(),
         max_value: MAX_VALUE,
         election: ELECTION,
+        usual_election: None,
         heartbeat: HEARTBEAT,
         crowd: node::CROWD,
         detector: node::Detector::default(),
@@ -53,6 +57,11 @@ pub(crate) fn config(cluster: &str, node: NodeId, members: Vec<node::Member>) ->
         started: WallClock(u64::try_from(started.as_micros()).unwrap_or(u64::MAX)),
         planted: Planted::NONE,
     }
+}
+
+/// How long a request may take if only `election-timeout` is set: long enough for two elections.
+pub(crate) fn request_timeout(election_timeout: Option<Duration>) -> Duration {
+    REQUEST_TIMEOUT.max(election_timeout.unwrap_or_default() * 4)
 }
 
 /// What `memory` in node.toml means: tables in memory take all of it at most, of which those on disk may have half.

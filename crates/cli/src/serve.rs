@@ -136,6 +136,9 @@ pub(crate) fn options(file: Config) -> NodeOptions {
     };
     let members = file.join.into_iter().map(member);
     let mut config = nodes::config(&file.cluster, file.node.unwrap_or_default(), members.collect());
+    if let Some(timeout) = file.election_timeout {
+        config = config.patient(timeout);
+    }
     config.address = file.address;
     config.zone = file.zone;
     config.detector = file.detector;

@@ -341,7 +341,9 @@ pub struct Config {
     pub max_value: usize,
     /// Raft's election timeout is drawn from this range.
     pub election: (Duration, Duration),
-    /// Raft's heartbeat interval.
+    /// What that was before [`Config::patient`]: the same on all nodes, and none has less.
+    pub usual_election: Option<(Duration, Duration)>,
+    /// Raft's heartbeat interval, the same on all nodes.
     pub heartbeat: Duration,
     /// With so many timers, nearly each of a group that was awake lately, the node is crowded
     /// ([`raft::Config::crowded`]): [`CROWD`], but for the simulator, which has few groups.

@@ -190,6 +190,11 @@ impl Node {
         foreseen
     }
 
+    /// Whether replicas that the catalog has yet to call for may turn out to be damaged.
+    pub fn foresees_damage(&self) -> bool {
+        self.foreseen.iter().any(|(id, replica)| !self.knows(*id, *replica))
+    }
+
     /// Whether the log says that this replica was here, or a later one.
     fn knows(&self, id: GroupId, replica: NodeId) -> bool {
         let is_held = self.groups.contains_key(&id) || self.quorums.holds(id);

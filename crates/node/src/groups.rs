@@ -45,6 +45,7 @@ impl Node {
         group.raft.set_crowded(is_crowded);
         let ends = || group.leader_node().into_iter().chain([self.identity.node]);
         group.raft.set_swamped(self.swamp.lag(ends));
+        group.raft.set_promise(self.timeouts.shared(&self.config));
         group.raft.set_unfit(group.is_quarantined());
         group.raft.set_confirms(self.level >= DISKLESS_READS, self.level >= QUIET_READS);
         group.raft.step(now, input, effects);

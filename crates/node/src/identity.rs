@@ -104,9 +104,9 @@ impl Vouching {
     }
 
     /// The first step of a life: until now the node was reading its log, for however long, and nobody could hear it.
-    /// Or its first word with peers that it did not know.
-    pub(crate) fn begin(&mut self, now: Now, config: &Config) {
-        self.probation = probation(now, config);
+    /// Or its first word with peers that it did not know. It lasts as long as is `owed` to leases, at least.
+    pub(crate) fn begin(&mut self, now: Now, owed: Duration, config: &Config) {
+        self.probation = probation(now, config).max(now.mono + owed);
     }
 
     /// Whether a peer may yet say that this node has forgotten something.
@@ -304,7 +304,7 @@ impl Node {
         if !self.vouching.is_on || now.mono < self.vouching.next.max(self.vouching.probation) {
             return;
         }
-        self.vouching.next = now.mono + self.config.election.0;
+        self.vouching.next = now.mono + self.config.usual_election().0;
         let upto = self.vouching.upto(out.reached());
         let times = if upto > self.vouching.told.0 { 0 } else { self.vouching.told.1 };
         if times < TIMES {
@@ -347,6 +347,7 @@ impl Node {
         if self.cluster.nodes.version() > 0 || self.config.members.is_empty() {
             out.persist(Record::Cluster(self.cluster.clone()));
         }
+        self.timeouts.record().into_iter().for_each(|record| _ = out.persist(record));
         self.persist_own(self.base(), out);
         self.base_at = before;
         if self.vouching.is_on {

@@ -157,7 +157,7 @@ impl Group {
 
 impl Node {
     pub(crate) fn leaders_interval(&self) -> Duration {
-        self.config.election.1 * 2
+        self.config.usual_election().1 * 2
     }
 
     /// See [`Standing::delay`]; nothing, if a peer has not said it lately.

@@ -54,6 +54,7 @@
 //! | 33 | entries of the fourteenth |
 //! | 34 | copies of a state come with its sum; a leader is told of an entry that comes broken |
 //! | 35 | a node says that it cannot keep up; a move that meets a drop says so |
+//! | 36 | a node notes and says an election timeout that is longer than usual |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -68,7 +69,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 35;
+pub const LEVEL: u16 = 36;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -242,6 +243,8 @@ pub(crate) const FITNESS: u16 = 31;
 pub(crate) const COPIES: u16 = 34;
 /// And the word of a node that cannot keep up.
 pub(crate) const SWAMPED: u16 = 35;
+/// And that of one whose election timeout is long.
+pub(crate) const TIMEOUTS: u16 = 36;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.
@@ -271,7 +274,9 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
         Content::Compare { .. } | Content::Sum { .. } | Content::Diverged { .. } => true,
         Content::Disowned { .. } | Content::Standing(_) | Content::Time(_) => true,
         Content::Quorum { .. } | Content::Register { .. } | Content::Publish { .. } => true,
-        Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard => true,
+        Content::Gossip(_) | Content::Relayed { .. } | Content::Unheard | Content::Timeout(_) => {
+            true
+        }
         Content::Published { .. } | Content::Damaged { .. } | Content::Swamped => true,
         Content::Shortage(_) | Content::Capacity(_) | Content::Fitness { .. } => true,
         Content::Miscopied { .. } | Content::Agreed { .. } | Content::Unsealed { .. } => true,

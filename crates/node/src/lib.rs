@@ -27,6 +27,7 @@
 //! | `answers` | gateways that ask them, and what they hear |
 //! | `clocks` | whose clock is wrong, and what is kept from it |
 //! | `rates` | whose clock runs too fast or too slow for leases |
+//! | `timeouts` | nodes whose election timeouts differ, and what leases rest on then |
 //! | `evidence` | ATOLL EVIDENCE: what a reply rests on |
 //! | `gather` | writes of one turn, proposed together; when they give way to a copy or a learner |
 //! | `absent` | clients that wait at gateways which are gone |
@@ -130,6 +131,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 mod throttle;
+mod timeouts;
 mod user;
 mod vacate;
 mod window;

@@ -67,7 +67,7 @@ impl Node {
             let config = gossip::Config {
                 founders: nodes.clone(),
                 detector: detector(&self.config),
-                interval: self.config.heartbeat * PERIOD,
+                interval: interval(&self.config),
                 pull: self.config.heartbeat * PERIOD * 30,
                 planted: self.config.planted,
                 ..gossip::Config::new(identity.node, identity.cluster, identity.life)
@@ -259,11 +259,17 @@ impl Node {
     }
 }
 
+/// SWIM waits that long for its answers. The other detectors speak that often, as their peers expect of all.
+fn interval(config: &Config) -> Duration {
+    let usual = config.heartbeat * PERIOD;
+    if config.detector == Detector::Swim { config.stretched(usual) } else { usual }
+}
+
 /// How nodes watch each other.
 fn detector(config: &Config) -> gossip::Detector {
-    let interval = config.heartbeat * PERIOD;
+    let interval = interval(config);
     // As long as SWIM takes to be sure.
-    let patience = interval * 8;
+    let patience = config.stretched(config.heartbeat * PERIOD) * 8;
     match config.detector {
         Detector::Swim => gossip::Detector::Swim(Swim { timeout: interval / 2, ..Swim::default() }),
         Detector::Phi => gossip::Detector::Phi(Phi::patient(interval, patience)),

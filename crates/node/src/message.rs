@@ -6,7 +6,7 @@ use crate::leaders::Standing;
 use crate::moves::Moves;
 use crate::proposal::{Body, Outcome};
 use crate::quorum::{Given, Question};
-use stdx::{Bytes, NodeId, Position};
+use stdx::{Bytes, Duration, NodeId, Position};
 use wire::{Reader, Wire, WireError, wire_enum, wire_struct};
 
 /// The number of a group; the catalog gives them out and never reuses one.
@@ -240,6 +240,8 @@ pub enum Content {
     Unheard,
     /// The sender has more messages to read than it can (`swamp`).
     Swamped,
+    /// The sender's shortest election timeout is no less than this, in this life (`timeouts`).
+    Timeout(Duration),
     /// What the sender's clock shows, to a peer that it meets (`clocks`).
     Time(stdx::WallClock),
     /// What the sender's disk has no room for (`space`).
@@ -315,6 +317,7 @@ wire_enum!(Content, version 1 {
     78 => Miscopied { group, index, by },
     79 => Unsealed { group, index },
     80 => Swamped,
+    81 => Timeout(timeout),
 });
 
 /// What a node writes to its log.
@@ -342,6 +345,8 @@ pub enum Record {
         /// Of each peer.
         vouched: Vec<(NodeId, Position)>,
     },
+    /// Peers may count on so long a shortest election timeout; the newest counts.
+    Timeout(Duration),
     /// A peer has heard more of this node than this log holds: it does not open again.
     Disowned {
         /// Who.
@@ -403,6 +408,7 @@ wire_enum!(Record, version 1 {
     6 => Applied { group, mark },
     20 => Noted { level, vouched },
     21 => Disowned { by },
+    22 => Timeout(timeout),
     30 => Moves(moves),
     40 => Quorum { group, record },
     41 => Register { group, record },
@@ -416,6 +422,7 @@ impl protocol::Record for Record {
             Record::Base { .. }
             | Record::Peer(_)
             | Record::Disowned { .. }
+            | Record::Timeout(_)
             | Record::Moves(_)
             | Record::Cluster(_)
             | Record::Dismissed => crate::NODE_RECORDS,

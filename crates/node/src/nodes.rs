@@ -71,7 +71,7 @@ impl Node {
             && register.version() > self.cluster.nodes.version()
         {
             // Only now can it speak to those who would know if it has forgotten something.
-            self.vouching.begin(now, &self.config);
+            self.vouching.begin(now, self.timeouts.owed(&self.config), &self.config);
             self.meet_nodes(now, register.clone(), out);
         }
     }
@@ -82,6 +82,7 @@ impl Node {
             self.cluster.nodes = register;
             out.persist(Record::Cluster(self.cluster.clone()));
             self.alive.forget(|node| self.cluster.nodes.is_gone(node));
+            self.timeouts.forget(|node| self.cluster.nodes.is_gone(node));
             let places = self.cluster.nodes.places();
             if let Some(group) = self.groups.get_mut(&CATALOG_GROUP) {
                 group.info.keyspace.members = places;
@@ -244,7 +245,7 @@ impl Node {
     /// Has the catalog know this node. On the catalog's leader: goes a step closer to what the register asks for.
     pub(crate) fn drive_nodes(&mut self, now: Now, out: &mut Effects<Node>) {
         self.register(now, false, out);
-        let again = now.mono + self.config.election.1;
+        let again = now.mono + self.config.usual_election().1;
         let group = &self.groups[&CATALOG_GROUP];
         let is_current = (group.applied_term, group.machine.applied())
             == (group.raft.term(), group.raft.commit_index());

@@ -215,7 +215,7 @@ pub fn start<D: Disk>(
     }
     let (node, planted) = (config.node, config.planted);
     let start = Start { config, identity, cluster: known, damage: recovery.damage };
-    let mut core = rebuild(start, now, rng, &records, sorted);
+    let mut core = rebuild(start, (now, rng), &records, sorted);
     recall(&mut core, now, &mut log, end)?;
     log.append(&batch).map_err(OpenError::Log)?;
     let durable = log.sync().map_err(OpenError::Log)?;
@@ -359,7 +359,7 @@ fn next_base(
             }
             Record::Raft { .. } | Record::Chunk { .. } | Record::Applied { .. } => {}
             Record::Quorum { .. } | Record::Register { .. } => {}
-            Record::Noted { .. } | Record::Cluster(_) => {}
+            Record::Noted { .. } | Record::Cluster(_) | Record::Timeout(_) => {}
             Record::Disowned { .. } | Record::Dismissed => {}
         }
     }

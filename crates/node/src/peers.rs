@@ -232,6 +232,9 @@ impl Node {
         if core::mem::take(&mut peer.silent) {
             peer.said = None; // It may have missed this node too, and rest without it.
         }
+        if reborn || back {
+            self.timeouts.meet(from, reborn, &self.config);
+        }
         if reborn {
             // Perhaps with an older binary; and whatever it led, it leads no more.
             (peer.level, peer.said, peer.published) = (0, None, 0);
@@ -326,6 +329,7 @@ impl Node {
     /// Says to those who listen, and were told nothing else, that this node lives; notes which leader does not.
     pub(crate) fn alive(&mut self, now: Now, out: &mut Effects<Node>) {
         self.discount_isolation(now);
+        self.note_timeout(now, out);
         let (me, interval) = (self.identity.node, self.config.heartbeat);
         let speaks = self.config.level;
         let peers = if speaks > 0 { self.cluster.nodes.others(me) } else { Vec::new() };
@@ -344,6 +348,7 @@ impl Node {
                 node,
                 self.packet(Content::Applying { group: crate::level::word(speaks) }),
             );
+            self.tell_timeout(node, out);
             if let Some(peer) = self.alive.0.get_mut(&node) {
                 (peer.told, peer.said) = (now.mono, Some(now.mono));
             }

@@ -53,7 +53,7 @@ pub(crate) fn recover(
     for record in records.iter().cloned() {
         sorted.take(&start.config, record, None).expect("only an engine fails");
     }
-    let mut node = rebuild(start, now, rng, &records, sorted);
+    let mut node = rebuild(start, (now, rng), &records, sorted);
     records.into_iter().for_each(|record| node.recall(now, record));
     node.recalled(now);
     node
@@ -63,8 +63,7 @@ pub(crate) fn recover(
 /// [`Node::recall`] has given them theirs.
 pub(crate) fn rebuild(
     start: Start,
-    now: Now,
-    rng: Prng,
+    (now, rng): (Now, Prng),
     outline: &[(Position, Record)],
     sorted: Sorted,
 ) -> Node {
@@ -80,6 +79,7 @@ pub(crate) fn rebuild(
         refused: Default::default(),
         outlived: Default::default(),
         vouching: crate::identity::Vouching::new(others.level.is_some()),
+        timeouts: crate::timeouts::Timeouts::new(others.timeout.map(|(_, timeout)| timeout)),
         level: others.level.unwrap_or(0),
         disks: Default::default(),
         stopped: false,
@@ -138,6 +138,7 @@ struct Others {
     peers: BTreeMap<NodeId, Known>,
     /// By its newest notes.
     level: Option<u16>,
+    timeout: Option<(Position, Duration)>,
     moves_at: Option<Position>,
     cluster_at: Option<Position>,
 }
@@ -149,15 +150,17 @@ impl Others {
         others
     }
 
-    /// The newest records of moves and nodes are older than the base that a start writes, and needed as well.
+    /// The newest records of moves, nodes and timeout are older than the base that a start writes, and needed too.
     fn oldest(&self, base_at: Position) -> Position {
-        [self.moves_at, self.cluster_at].into_iter().flatten().fold(base_at, Ord::min)
+        let timeout_at = self.timeout.map(|(at, _)| at);
+        [self.moves_at, self.cluster_at, timeout_at].into_iter().flatten().fold(base_at, Ord::min)
     }
 
     fn learn(&mut self, at: Position, record: &Record) {
         match record {
             Record::Moves(_) => self.moves_at = Some(at),
             Record::Cluster(_) => self.cluster_at = Some(at),
+            Record::Timeout(timeout) => self.timeout = Some((at, *timeout)),
             Record::Base { peers, .. } => peers.iter().for_each(|peer| self.meet(*peer)),
             Record::Peer(peer) => self.meet(*peer),
             Record::Noted { level, vouched } => {

@@ -39,7 +39,7 @@ impl Node {
         let replicas = self.unreported();
         let repairs = group.raft.is_leading() && !self.catalog().damaged().is_empty();
         let again = repairs || !replicas.is_empty() || !self.closing_until.is_empty();
-        self.timers.set(Timer::Repair, again.then(|| now.mono + self.config.election.1));
+        self.timers.set(Timer::Repair, again.then(|| now.mono + self.config.usual_election().1));
         if let Some(leader) = group.leader_node().filter(|_| !replicas.is_empty()) {
             // A promise that they never speak again, though the next start may find nothing wrong with them.
             out.send(leader, self.packet(Content::Damaged { replicas }));
@@ -91,8 +91,8 @@ impl Node {
     }
 
     /// A keyspace that is dropped waits for its groups to close. One that is lost cannot, and need not: it commits and
-    /// confirms nothing that is asked from now on. Only its last lease must have run out, which is shorter than an
-    /// election timeout; two allow for any drift of clocks that leases do.
+    /// confirms nothing that is asked from now on. Only its last lease must have run out, which is shorter than one
+    /// and a half of the usual longest election timeouts (`timeouts`); two allow for this node's clock.
     fn close_lost(&mut self, now: Now, out: &mut Effects<Node>) {
         let is_hasty = self.config.planted.is(Mutant::DropUnclosed);
         let all = self.catalog().partitions().map(|(_, partition)| partition);
@@ -100,7 +100,7 @@ impl Node {
         let since = |group| self.lost_since.get(&group).copied().unwrap_or(now.mono);
         self.lost_since = lost.map(|it| (it.group, since(it.group))).collect();
         for (group, since) in self.lost_since.clone() {
-            if now.mono >= since + self.config.election.1 * 2
+            if now.mono >= since + self.config.usual_election().1 * 2
                 || self.config.planted.is(Mutant::CloseLostAtOnce)
             {
                 self.count_as_closed(now, group, out);

@@ -112,7 +112,7 @@ impl View {
     /// counts, too.
     fn carries(&mut self, now: Instant, config: &Config) -> usize {
         let (since, before) = *self.paced.get_or_insert((now, self.bytes));
-        let bytes = u128::from(self.bytes - before) * (config.election.0 / 2).as_nanos();
+        let bytes = u128::from(self.bytes - before) * (config.usual_election().0 / 2).as_nanos();
         let so_far = usize::try_from(bytes / now.since(since).as_nanos().max(1));
         let so_far = so_far.unwrap_or(usize::MAX);
         if now.since(since) >= config.heartbeat {

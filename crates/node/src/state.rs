@@ -100,6 +100,7 @@ pub struct Node {
     pub(crate) steps: u64,
     pub(crate) overdue: crate::overdue::Overdue,
     pub(crate) swamp: crate::swamp::Swamp,
+    pub(crate) timeouts: crate::timeouts::Timeouts,
     /// What is to be remembered of groups that were moved.
     pub(crate) moves: Moves,
     /// The groups whose tables are on disk.

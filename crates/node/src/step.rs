@@ -5,7 +5,7 @@ use crate::group::Asker;
 use crate::message::{Content, GroupId, Packet, Record};
 use crate::state::{Node, Timer};
 use core::hash::Hasher;
-use protocol::{Effects, Input, Protocol, Renaming};
+use protocol::{Effects, Input, Protocol, Renaming, Topic};
 use stdx::{Digest, Instant, Mutant, NodeId, Now, Position, Prng};
 
 impl Protocol for Node {
@@ -30,7 +30,7 @@ impl Protocol for Node {
         }
         let now = self.steady(now);
         if self.steps == 0 {
-            self.vouching.begin(now, &self.config);
+            self.vouching.begin(now, self.timeouts.owed(&self.config), &self.config);
             self.expect_news(now);
             core::mem::take(&mut self.census.miscopied)
                 .into_iter()
@@ -90,6 +90,10 @@ impl Protocol for Node {
         crate::swamp::overtakes(&packet.content)
             && self.may_pass_promises(from, packet)
             && !self.config.planted.is(Mutant::GossipInLine)
+    }
+
+    fn topic(&self, packet: &Packet) -> Option<Topic> {
+        crate::swamp::topic(packet).filter(|_| !self.config.planted.is(Mutant::QueueRepeats))
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -243,12 +247,18 @@ impl Node {
             Content::Capacity(bytes) => self.disks.hear_capacity(now, from, bytes),
             Content::Fitness { group, is_fit } => self.hear_fitness(now, (group, from), is_fit),
             Content::Swamped => self.swamp.hear(now, from),
+            Content::Timeout(timeout) => self.timeouts.hear(from, timeout),
             Content::Time(wall) => self.clocks.tell(now, from, wall),
             Content::Standing(standing) => self.hear_standing(now, from, standing),
             Content::Applying { group } => self.hear_alive(now, (from, group), out),
-            Content::Dismissed { disk } if disk == self.identity.disk => self.dismissed(out),
-            Content::Dismissed { .. } => {}
+            Content::Dismissed { disk } => self.hear_dismissed(disk, out),
             Content::Disowned { disk, life } => self.hear_disowned(from, (disk, life), out),
+        }
+    }
+
+    fn hear_dismissed(&mut self, disk: u64, out: &mut Effects<Node>) {
+        if disk == self.identity.disk {
+            self.dismissed(out);
         }
     }
 

@@ -7,13 +7,18 @@
 //! Two whose link is cut excuse each other if the node in between is swamped (`detour`). How long they wait follows
 //! from how long that node says it takes (`leaders`).
 //!
+//! What is repeated all the same does not pile up: the host keeps one packet on each [`topic`].
+//!
 //! Only among many groups: a few say too little to keep a backlog up, and should find a new leader as soon as ever.
 
-use crate::message::{Content, GroupId};
+use crate::message::{Content, GroupId, Packet};
 use crate::state::Node;
 use alloc::collections::BTreeMap;
-use protocol::{Effects, Input};
+use protocol::{Effects, Input, Topic};
 use stdx::{Duration, Instant, Mutant, NodeId, NodeSet, Now};
+
+/// No packet that has a [`topic`] is longer, in bytes: others are not unwrapped to find that out.
+const SHORT: usize = 128;
 
 /// Who cannot keep up.
 #[derive(Clone, Debug, Default)]
@@ -56,6 +61,36 @@ impl Swamp {
 /// takes others for dead, and shows no way around a cut link: all of which wakes more groups.
 pub(crate) fn overtakes(content: &Content) -> bool {
     matches!(content, Content::Gossip(_) | Content::Swamped)
+}
+
+/// What is said at every deadline, and the answers to it: a backlog holds one of each for a group and a peer, however
+/// long it is, and so cannot feed on its own length. Of one life only, or a new one would overtake the promises of the
+/// last (`identity`).
+pub(crate) fn topic(packet: &Packet) -> Option<Topic> {
+    let Content::Relayed { from, to, wrapped } = &packet.content else {
+        return refrain(&packet.content).map(|(group, kind)| [packet.life, 0, group, kind]);
+    };
+    let inner: Packet = wire::decode_all(Some(wrapped).filter(|it| it.len() <= SHORT)?).ok()?;
+    let (group, kind) = refrain(&inner.content)?;
+    // Should two ways get the same number, a packet is lost.
+    Some([packet.life, inner.life, group, kind ^ to.0 << 8 ^ from.0 << 32])
+}
+
+/// Its group, and a number for its kind.
+fn refrain(content: &Content) -> Option<(GroupId, u64)> {
+    let Content::Raft { group, message, .. } = content else { return None };
+    let kind = match message {
+        raft::Message::Heartbeat { .. } => 0,
+        raft::Message::HeartbeatAck { .. } => 1,
+        raft::Message::Confirm { .. } => 2,
+        raft::Message::Confirmed { .. } => 3,
+        raft::Message::PreVote { .. } => 4,
+        raft::Message::PreVoteReply { .. } => 5,
+        raft::Message::Quiet { .. } => 6,
+        raft::Message::QuietAck { .. } => 7,
+        _ => return None,
+    };
+    Some((*group, kind))
 }
 
 impl Node {

@@ -75,6 +75,7 @@ mod starved;
 mod steps;
 mod storms;
 mod sweep;
+mod timeouts;
 mod tokens;
 mod tracking;
 mod transfers;
@@ -146,6 +147,7 @@ fn config(node: u64) -> Config {
         clients: Default::default(),
         max_value: 1 << 20,
         election: (Duration::from_millis(300), Duration::from_millis(600)),
+        usual_election: None,
         heartbeat: Duration::from_millis(50),
         crowd: crate::CROWD,
         detector: crate::Detector::default(),

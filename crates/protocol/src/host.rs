@@ -6,8 +6,9 @@
 //! [`Action`]s in order, and reports [`Host::synced`] or [`Host::sync_failed`]. A crash may fall between any
 //! two actions. A machine with a real clock bounds the batch by time as well ([`Host::turn_while`]).
 
-use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming};
-use alloc::collections::VecDeque;
+use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming, Topic};
+use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use core::hash::{Hash, Hasher};
 use core::ops::Range;
@@ -65,6 +66,8 @@ pub struct Host<P: Protocol> {
     heard: Range<u64>,
     /// So many at their front have overtaken the others, and have no numbers.
     urgent: usize,
+    /// Of those that have joined a backlog and have a [topic](Protocol::topic): the newest that came on it since.
+    newer: BTreeMap<(NodeId, Topic), Option<P::Message>>,
     capacity: usize,
     /// Whether requests have taken all the time of the last turn.
     is_thronged: bool,
@@ -97,6 +100,7 @@ impl<P: Protocol> Host<P> {
             inputs: VecDeque::new(),
             heard: 0..0,
             urgent: 0,
+            newer: BTreeMap::new(),
             capacity,
             is_thronged: false,
             held: VecDeque::new(),
@@ -169,19 +173,47 @@ impl<P: Protocol> Host<P> {
 
     /// Queues a message from the network. Dropped if the queue is full (a network may lose messages) or if the
     /// sender claims to be this node (self-sends never touch the network). True if it was queued. An
-    /// [urgent](Protocol::is_urgent) one does not wait behind a whole turn's inputs.
+    /// [urgent](Protocol::is_urgent) one does not wait behind a whole turn's inputs, nor does one join them whose
+    /// [topic](Protocol::topic) waits already.
     pub fn receive(&mut self, from: NodeId, message: P::Message) -> bool {
         if from == self.me || self.room() == 0 || self.stopped {
             return false;
         }
-        if self.inputs.len() >= self.effects.batch && self.core.is_urgent(from, &message) {
+        let is_behind = self.inputs.len() >= self.effects.batch;
+        if is_behind && self.core.is_urgent(from, &message) {
             self.inputs.insert(self.urgent, Input::Message { from, message });
             self.urgent += 1;
-        } else {
-            self.inputs.push_back(Input::Message { from, message });
-            self.heard.end += 1;
+            return true;
         }
+        if is_behind && let Some(topic) = self.core.topic(&message) {
+            match self.newer.entry((from, topic)) {
+                Entry::Vacant(first) => _ = first.insert(None),
+                Entry::Occupied(mut waiting) => {
+                    waiting.insert(Some(message));
+                    return true;
+                }
+            }
+        }
+        self.inputs.push_back(Input::Message { from, message });
+        self.heard.end += 1;
         true
+    }
+
+    /// The next input; in place of a message the newest on its topic.
+    fn next_input(&mut self) -> Input<P> {
+        let mut input = self.inputs.pop_front().expect("one waits");
+        if let Input::Message { from, message } = &mut input
+            && *from != self.me
+        {
+            self.heard.start += u64::from(self.urgent == 0);
+            let topic = (!self.newer.is_empty()).then(|| self.core.topic(message)).flatten();
+            if let Some(newer) = topic.and_then(|topic| self.newer.remove(&(*from, topic))?) {
+                *message = newer;
+            }
+        }
+        self.urgent = self.urgent.saturating_sub(1);
+        assert!(!self.inputs.is_empty() || self.newer.is_empty(), "a topic without its message");
+        input
     }
 
     /// Queues a request; gives it back if the queue is full or the node has stopped.
@@ -217,6 +249,7 @@ impl<P: Protocol> Host<P> {
     pub fn sync_failed(&mut self) {
         self.stopped = true;
         self.inputs.clear();
+        self.newer.clear();
         self.held.clear();
     }
 
@@ -251,11 +284,8 @@ impl<P: Protocol> Host<P> {
         let enough = self.staged.bytes_len() + BATCH_BYTES;
         let mut has_served = false;
         for count in 1..=batch {
-            let input = self.inputs.pop_front().expect("counted above");
+            let input = self.next_input();
             has_served |= is_request(&input);
-            let is_of_peer = matches!(input, Input::Message { from, .. } if from != self.me);
-            self.heard.start += u64::from(is_of_peer && self.urgent == 0);
-            self.urgent = self.urgent.saturating_sub(1);
             self.step(now, input);
             if self.staged.bytes_len() >= enough {
                 break;
@@ -392,6 +422,7 @@ where
             inputs: self.inputs.clone(),
             heard: self.heard.clone(),
             urgent: self.urgent,
+            newer: self.newer.clone(),
             capacity: self.capacity,
             is_thronged: self.is_thronged,
             held: self.held.clone(),

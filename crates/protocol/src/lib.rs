@@ -31,6 +31,9 @@ pub use wire::Wire;
 
 use alloc::collections::BTreeMap;
 
+/// What [`Protocol::topic`] tells messages of one sender apart by.
+pub type Topic = [u64; 4];
+
 /// A replicated state machine's core: inputs in, effects out, nothing else.
 pub trait Protocol: Sized + Clone {
     /// What a replica is told when it starts; includes its own id and life.
@@ -70,6 +73,12 @@ pub trait Protocol: Sized + Clone {
     /// for them.
     fn is_urgent(&self, _from: NodeId, _message: &Self::Message) -> bool {
         false
+    }
+
+    /// What a message is about, if its sender says such things again and again, and the newest is worth all before it.
+    /// In a backlog that one takes the place of the oldest, as if the network had lost those and let it overtake.
+    fn topic(&self, _message: &Self::Message) -> Option<Topic> {
+        None
     }
 
     /// When this core next wants [`Input::Deadline`], if at all.

@@ -60,6 +60,9 @@ impl Protocol for Core {
     fn is_urgent(&self, _: NodeId, message: &Number) -> bool {
         message.0 >= 900
     }
+    fn topic(&self, message: &Number) -> Option<Topic> {
+        (100..900).contains(&message.0).then_some([message.0 / 100, 0, 0, 0])
+    }
     fn deadline(&self) -> Option<Instant> {
         None
     }
@@ -146,6 +149,31 @@ fn urgent_messages_overtake_a_backlog_of_a_whole_turn() {
     };
     assert_eq!([(); 3].map(|()| turn()), [1..5, 4..5, 5..5]);
     assert_eq!(host.core().heard, [901, 902, 1, 900, 2, 3, 4]);
+}
+
+#[test]
+fn in_a_backlog_the_newest_on_a_topic_takes_the_place_of_the_oldest() {
+    let mut host = host();
+    host.set_batch(2);
+    let mut hear = |all: &[(NodeId, u64)]| {
+        all.iter().for_each(|(from, n)| assert!(host.receive(*from, Number(*n))));
+        while host.ready() {
+            host.turn(&mut Now::default, &mut VecDeque::new());
+        }
+        assert!(host.waiting().is_empty());
+    };
+    hear(&[(PEER, 101), (PEER, 102)]);
+    hear(&[
+        (PEER, 1),
+        (PEER, 1),
+        (PEER, 103),
+        (PEER, 201),
+        (NodeId(3), 104),
+        (PEER, 1),
+        (PEER, 105),
+    ]);
+    hear(&[(PEER, 2), (PEER, 3), (PEER, 106)]);
+    assert_eq!(host.core().heard, [101, 102, 1, 1, 105, 201, 104, 1, 2, 3, 106]);
 }
 
 #[test]

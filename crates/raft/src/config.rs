@@ -51,6 +51,8 @@ pub struct Config {
     pub confirms_in_rest: bool,
     /// Whether a leader may answer reads by a lease, and the bound on clocks that this rests on.
     pub lease: Option<Drift>,
+    /// The least of the other replicas' shortest election timeouts, if they may differ. See [`Raft::set_promise`].
+    pub promise: Duration,
     /// At most this many reads wait for a leader's confirmation; more are refused.
     pub max_reads: usize,
     /// How much this replica is wanted as a leader, compared with the others' (a closer zone gets a higher number). A
@@ -101,6 +103,7 @@ impl Config {
             confirms: true,
             confirms_in_rest: true,
             lease: None,
+            promise: Duration::MAX,
             max_reads: 65_536,
             priority: 0,
             first: false,

@@ -14,8 +14,9 @@
 //! L / (1 - d) <= E / (1 + d),    that is    L = E * (1 - d) / (1 + d)
 //! ```
 //!
-//! less a little for the grain of both clocks. All replicas must have the same `E`, and clocks that count through a
-//! suspended machine. There is no default for `d`: without a declared bound there is no lease.
+//! less a little for the grain of both clocks. Clocks must count through a suspended machine. There is no default
+//! for `d`: without a declared bound there is no lease. Where timeouts differ, `E` is the least of them, which the
+//! host must know ([`Raft::set_promise`]).
 //!
 //! **What ends it.** A lease is a leader's: it is gone with the role. Whoever lets another stand before its time
 //! ([`Raft::give_up_lease`], leadership transfer) has none for the rest of the term, since the word that lets it
@@ -58,6 +59,13 @@ impl Drift {
     }
 }
 
+impl Config {
+    /// `E`.
+    fn promised(&self) -> Duration {
+        self.promise.min(self.election.0)
+    }
+}
+
 /// What a leader knows about its lease.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lease {
@@ -77,7 +85,7 @@ impl Lease {
         self.latest = now;
         let Some(drift) = config.lease else { return };
         assert!(self.sent.back().is_none_or(|(last, _)| *last < round), "round {round} again");
-        let lease = drift.lease(config.election.0);
+        let lease = drift.lease(config.promised());
         while self.sent.front().is_some_and(|(_, at)| now.since(*at) >= lease) {
             self.sent.pop_front(); // Whoever answers it now gives nothing.
         }
@@ -100,7 +108,7 @@ impl Lease {
     fn holds(&self, now: Instant, config: &Config) -> bool {
         let (Some(drift), Some(since)) = (config.lease, self.since) else { return false };
         let careless = config.planted.is(Mutant::LeaseIgnoresDrift);
-        let lease = if careless { config.election.0 } else { drift.lease(config.election.0) };
+        let lease = if careless { config.promised() } else { drift.lease(config.promised()) };
         // Planted: as of the newest round, whatever time has passed since.
         let now = if config.planted.is(Mutant::LeaseAcrossPause) { self.latest } else { now };
         !self.given_up && now.since(since) < lease
@@ -125,7 +133,7 @@ impl Lease {
 
 impl Raft {
     /// Whether this replica leads and nobody else can yet.
-    pub(crate) fn lease_holds(&self, now: Instant) -> bool {
+    pub fn lease_holds(&self, now: Instant) -> bool {
         self.leads().is_some_and(|leader| leader.lease.holds(now, &self.config))
     }
 
@@ -133,7 +141,7 @@ impl Raft {
     /// need not wait. Nobody waits for that round, so it may be lost.
     pub(crate) fn renew_lease(&mut self, now: Instant, out: &mut Effects<Raft>) {
         let (Some(leader), Some(drift)) = (self.leads(), self.config.lease) else { return };
-        let is_old = now.since(leader.lease.latest) >= drift.lease(self.config.election.0) / 2;
+        let is_old = now.since(leader.lease.latest) >= drift.lease(self.config.promised()) / 2;
         if is_old && self.reads_in_rest() {
             self.ask_enough(now, out);
         }
@@ -142,6 +150,20 @@ impl Raft {
     /// Reads by a lease from now on, or not. Followers promise the same either way.
     pub fn set_lease(&mut self, lease: Option<Drift>) {
         self.config.lease = lease;
+    }
+
+    /// Whoever answers from now on grants no vote for so long afterwards, even if it is started again. Earlier answers
+    /// were given under another promise, and may have run out since: they count no more.
+    pub fn set_promise(&mut self, promise: Duration) {
+        let before = self.config.promised();
+        self.config.promise = promise;
+        if self.config.promised() != before
+            && !self.config.planted.is(Mutant::ReviveLease)
+            && let Ok(leader) = self.leader_mut()
+        {
+            leader.lease.sent.clear();
+            leader.lease.since = None;
+        }
     }
 
     /// No lease in this term any more: another may be let to stand before its time. A no-op for who does not lead.

@@ -367,7 +367,7 @@ fn run<P: Served, J: Journal>(
         let turns = Turns::new(Rc::clone(&shard), threads, progress, options.clock_error, poll());
         // Not a task, though that would spare a system call: a task would get its turn behind all readers that are
         // ready, and heartbeats would wait for thousands of clients. This gets one after every few dozen.
-        turns.run(stop, config.request_timeout).await;
+        turns.run(stop, config).await;
         Ok(())
     };
     runtime.block_on(served)

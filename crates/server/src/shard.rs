@@ -27,8 +27,8 @@ use wire::Batch;
 
 /// How long the node may take to say that its clients are gone, and they to hang up.
 const FAREWELL: Duration = Duration::from_millis(250);
-/// How long it waits for others to lead in its place: beyond that an election without it would have been quicker.
-const HANDOVER: Duration = Duration::from_millis(600);
+/// It waits no longer for others to lead in its place, however patient: whoever stops it may kill it after 10 s.
+const HANDOVER: Duration = Duration::from_secs(3);
 /// A turn takes no more inputs after about so long: less than a heartbeat, many times a full batch of usual commands.
 const TURN: Duration = Duration::from_millis(20);
 /// Nor does a round write to more clients after so many bytes: the kernel copies them on this thread. No fewer than
@@ -226,12 +226,13 @@ impl<P: Served> Turns<P> {
         }
     }
 
-    /// Turns until `stop`, then hands over, drains for at most `patience` and ends the log.
-    pub(crate) async fn run(mut self, mut stop: mpsc::Receiver<Company>, patience: Duration) {
+    /// Turns until `stop`, then hands over, drains and ends the log.
+    pub(crate) async fn run(mut self, mut stop: mpsc::Receiver<Company>, config: &node::Config) {
         let company = self.until(stop.recv()).await;
         drop(stop);
-        self.resign().await;
-        self.drain(patience).await;
+        // Beyond that an election without this node would have been quicker.
+        self.resign(config.election.1.min(HANDOVER)).await;
+        self.drain(config.request_timeout).await;
         if let Some((others, own)) = company {
             drop(own);
             self.until(others.closed()).await;
@@ -253,8 +254,8 @@ impl<P: Served> Turns<P> {
     }
 
     /// Lets others lead. Clients are served meanwhile, as at any node.
-    async fn resign(&mut self) {
-        let until = clock::mono() + HANDOVER;
+    async fn resign(&mut self, patience: Duration) {
+        let until = clock::mono() + patience;
         let mut is_told = false;
         while clock::mono() < until {
             is_told = is_told || self.shard.host.borrow_mut().request(Request::Resign).is_ok();

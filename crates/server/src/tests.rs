@@ -39,6 +39,7 @@ fn options(cluster: &str, node: u64, dir: &Path, members: Vec<::node::Member>) -
         clients: Default::default(),
         max_value: 1 << 20,
         election: (Duration::ZERO, Duration::ZERO),
+        usual_election: None,
         heartbeat: Duration::ZERO,
         crowd: ::node::CROWD,
         detector: ::node::Detector::default(),

@@ -113,6 +113,18 @@ pub enum Mutant {
     NoProbation,
     /// node: the first word of a peer's new life overtakes the promises of its last, in a backlog.
     NewLifeOvertakes,
+    /// node: a lease rests on the leader's election timeout, whatever those of its followers are.
+    LeaseOfOwnTimeout,
+    /// node: a peer in a new life is taken to have the timeout of its last.
+    TimeoutOfEarlierLife,
+    /// node: a node that starts with a shorter timeout votes before the longer one is over.
+    ForgetLongTimeout,
+    /// node: it notes the shorter one at once, so that a second start ends the longer.
+    NoteShortTimeout,
+    /// raft: a lease that has run out holds again when timeouts have grown.
+    ReviveLease,
+    /// node: every repetition of a heartbeat or its answer takes a place of its own in a backlog.
+    QueueRepeats,
     /// node: a new leader of the catalog changes its members by what it has applied so far.
     StewardTooSoon,
     /// node: the feature level is raised as soon as the catalog's leader speaks it.

@@ -114,7 +114,7 @@ pub(crate) struct Archivist {
     whole: Option<Replay>,
     /// What is left to say of the restore; and what it brings, until that was seen.
     restore: VecDeque<Args>,
-    brought: Option<Lasting>,
+    pub(crate) brought: Option<Lasting>,
     has_restored: bool,
 }
 

@@ -21,6 +21,8 @@ pub(crate) struct NodeBoot {
     pub(crate) log: LogConfig,
     /// A node's first life is that of an older version, which speaks no feature level.
     pub(crate) upgrades: bool,
+    /// Each life has the usual election timeout, or a multiple of it.
+    pub(crate) uneven: bool,
     /// Whether nodes may crash while they start, and who has, once for each time.
     pub(crate) crashes: bool,
     pub(crate) crashed: Vec<NodeId>,
@@ -89,6 +91,10 @@ impl Boot for NodeBoot {
         let mut config = Config { node: start.node, zone, ..self.config.clone() };
         if self.upgrades && start.starts == 0 {
             config.level = 0;
+        }
+        if self.uneven && config.level > 0 {
+            let timeout = config.election.0 * *start.rng.fork(u64::MAX - 1).pick(&[1, 2, 4, 4, 4]);
+            config = config.patient(timeout);
         }
         if self.roomy.contains(&start.node) {
             config.tables.memory = 0;

@@ -125,7 +125,8 @@ impl Run<'_> {
         {
             return;
         }
-        let keeps = self.bystanders.values().filter(|it| it.cache.is_some()).count() < 2;
+        let keeps = self.bystanders.values().filter(|it| it.cache.is_some()).count() < 2
+            && self.setup.node.tables.memory == 0; // Else the probes' writes may be refused.
         let (replies, cache) = (ReplyParser::new(), keeps.then(BTreeSet::new));
         self.bystanders
             .insert(conn, Bystander { node, replies, unanswered: 0, said: String::new(), cache });

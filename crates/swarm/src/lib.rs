@@ -23,6 +23,7 @@
 //! | `cuts`, `scans` | the same: partitions that are split and joined; a SCAN beside it, and what it must meet |
 //! | `backups` | the same: backups and a restore, and what they must hold |
 //! | `cramped` | zones, a ceiling of memory, nodes that are replaced |
+//! | `crossed` | all those hardships beside each other |
 //! | `meaning` | what that means to the model |
 //! | `describe` | messages between nodes in plain words |
 //! | `client` | a Redis client: RESP bytes out and in, and what each reply means |
@@ -57,6 +58,7 @@ mod bystanders;
 mod client;
 mod contracts;
 mod cramped;
+mod crossed;
 mod cuts;
 mod describe;
 pub mod detectors;

@@ -9,6 +9,7 @@
 
 use crate::report::Verdict;
 use crate::run::Run;
+use crate::setup::{Options, Profile};
 use node::Request;
 use sim::disk::Fault;
 use sim::{SimDisk, What};
@@ -27,6 +28,13 @@ fn misread(log: &mut Log<SimDisk>, prng: &mut Prng) -> bool {
         std::iter::repeat_with(|| log.scrub(PIECE)).find(|it| !matches!(it, Scrubbed::Sound(_)));
     log.disk_mut().inject(flip);
     end != Some(Scrubbed::Done)
+}
+
+impl Options {
+    /// The worlds of [`Options::rot`], with logs that are scrubbed.
+    pub fn misreads(seed: u64) -> Options {
+        Options { profile: Some(Profile::Misreads), ..Options::rot(seed) }
+    }
 }
 
 impl Run<'_> {

@@ -38,7 +38,7 @@ fn names(draw: &Draw) -> &'static [&'static str] {
 }
 
 /// The nodes that will not stop for good.
-fn lasting(draw: &Draw, faults: &[(Duration, Fault)]) -> Vec<NodeId> {
+pub(crate) fn lasting(draw: &Draw, faults: &[(Duration, Fault)]) -> Vec<NodeId> {
     let doomed = |node: &NodeId| {
         let ends = |fault: &Fault| match fault {
             Fault::CrashStop(of) | Fault::FailStop(of) | Fault::PutBack(of) => of == node,

@@ -36,6 +36,7 @@ impl Pace {
             segment_bytes: 1 << 16,
             length: if steady { ms(60_000) } else { ms(5_000) },
             witness: options.witness,
+            uneven: false,
             read_here: false,
             stay_cut: Vec::new(),
         };
@@ -68,6 +69,7 @@ fn node_config(world: &WorldConfig) -> Config {
         clients: Default::default(),
         max_value: 1 << 20,
         election: (ms(300), ms(600)),
+        usual_election: None,
         heartbeat: ms(50),
         crowd: node::CROWD,
         detector: node::Detector::default(),

@@ -75,11 +75,11 @@ impl Run<'_> {
     }
 
     /// A node that crashed amid a rebuild has left a view at its leader. That is dropped after 30 s, and whoever was
-    /// refused meanwhile asks again within 10.
+    /// refused meanwhile asks again within 10. A patient leader takes as long to ask an heir a second time.
     fn patience(&self) -> Duration {
         let views = self.counters.get("rebuilds begun") > 0
             || self.plan.clients().contains(&crate::backups::ARCHIVIST);
-        PEACE + Duration::from_secs(if views { 40 } else { 0 })
+        PEACE + Duration::from_secs(if views || self.setup.uneven { 40 } else { 0 })
     }
 
     /// The nodes that did not stop for good: a majority, which must do without the others.
@@ -131,7 +131,9 @@ impl Run<'_> {
             if let Some(text) = catalog.and_then(|catalog| left_over(id, core, catalog)) {
                 return Some(text);
             }
-            if let Some(replica) = catalog.and_then(|catalog| unrepaired(core, catalog)) {
+            // Nothing moves while it is restored.
+            let repairable = catalog.filter(|_| self.archivist.brought.is_none());
+            if let Some(replica) = repairable.and_then(|catalog| unrepaired(core, catalog)) {
                 return Some(format!("node {id} knows replica {replica} to be damaged still"));
             }
             for (partition, it) in catalog.into_iter().flat_map(Catalog::moves) {

@@ -5,7 +5,7 @@
 use crate::Workload;
 use crate::cuts::{cuts, scans};
 use crate::joins::joins;
-use crate::moves::{alterations, choices, moves, rebuilds};
+use crate::moves::{alterations, choices, lasting, moves, rebuilds};
 use crate::schedule;
 use crate::setup::{Draw, Options, Profile, Setup};
 use crate::sleep;
@@ -96,7 +96,9 @@ impl Plan {
         if options.pace.is_none() && options.leases.is_none() && prng.fork(14).chance(1, 4) {
             requests.extend(alterations(&draw, &faults, prng.fork(15)));
         }
-        if options.rebuilds {
+        // Beside a witness, the one that is rebuilt may be the last full replica.
+        let all_last = lasting(&draw, &faults).len() as u64 == draw.setup.world.nodes;
+        if options.rebuilds && (all_last || !options.witness_replica) {
             requests.extend(rebuilds(&draw, prng.fork(9)));
         }
         if options.backups {

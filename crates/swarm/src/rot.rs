@@ -54,6 +54,7 @@ impl Rot {
         let catalog =
             machine.filter(|it| it.applied() == self.newest).and_then(|it| it.as_catalog());
         catalog.is_some_and(|catalog| unrepaired(core, catalog).is_none())
+            && !core.foresees_damage()
     }
 }
 

@@ -202,6 +202,7 @@ impl<'a> Run<'a> {
             roomy: BTreeSet::new(),
             config: setup.node.clone(),
             log: crate::boot::log_config(plan.seed, &setup),
+            uneven: setup.uneven,
             upgrades: setup.profile == Profile::Upgrades,
             // A copy of a disk that starts until its log has grown is not told from the disk.
             crashes: !matches!(setup.profile, Profile::Calm | Profile::Restored),
@@ -279,7 +280,10 @@ impl<'a> Run<'a> {
         self.load = false;
         self.make_peace();
         self.settle()?;
-        self.finish_restore()?;
+        if self.archivist.brought.is_some() {
+            self.finish_restore()?;
+            self.settle()?;
+        }
         self.probe()?;
         self.converge()?;
         self.tie_up()

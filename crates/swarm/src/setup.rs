@@ -181,6 +181,8 @@ pub struct Options {
     pub hasty: bool,
     /// Whether there are zones and a ceiling of memory, likewise.
     pub cramped: bool,
+    /// Whether each life of a node has an election timeout of its own, likewise.
+    pub uneven: bool,
     /// Neither cluster nor load is drawn, but this.
     pub pace: Option<Pace>,
     /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
@@ -211,6 +213,7 @@ impl Default for Options {
             starved: false,
             hasty: false,
             cramped: false,
+            uneven: false,
             pace: None,
             witness: true,
             story: 0,
@@ -263,11 +266,6 @@ impl Options {
         let cuts = (seed % 3 < 2).then_some(true);
         Options { profile: None, backups: true, cuts, ..Options::rot(seed) }
     }
-
-    /// The same worlds, with logs that are scrubbed.
-    pub fn misreads(seed: u64) -> Options {
-        Options { profile: Some(Profile::Misreads), ..Options::rot(seed) }
-    }
 }
 
 /// A run's constants.
@@ -287,6 +285,8 @@ pub struct Setup {
     pub length: Duration,
     /// [`Options::witness`].
     pub witness: bool,
+    /// [`Options::uneven`].
+    pub uneven: bool,
     /// Whether every second client sends READONLY first: replicas of its node answer what it reads.
     pub read_here: bool,
     /// Links that are cut, from the first node to the second, when all else is healed: progress is demanded all the
@@ -353,6 +353,7 @@ impl Draw {
             length,
             // What was durable on a disk that is gone is durable no more.
             witness: options.witness && profile != Profile::Restored,
+            uneven: options.uneven,
             read_here: reads.chance(1, 3),
             stay_cut: Vec::new(),
         };
@@ -470,6 +471,7 @@ fn node_config(profile: Profile, nodes: u64, planted: Planted, prng: &mut Prng) 
         clients: node::ClientsConfig { is_ordered_by_key: election % 5 < 2, ..Default::default() },
         max_value: 1 << 20,
         election: (ms(election), ms(election + election / apart)),
+        usual_election: None,
         heartbeat: ms(election / 6),
         // A quarter of the clusters is crowded: always, or as its timers come and go.
         crowd: match election % 8 {

@@ -58,7 +58,16 @@ impl Watch {
                     if stands_in {
                         counters.add("elections won by a witness", 1);
                     }
+                    if !self.leaders.contains_key(&(group, term)) {
+                        no_lease_before(world, (id, group, term))?;
+                    }
                     self.leads(id, group, term, load, counters)?;
+                    let is_outdated = self.newest[&group].0 > term;
+                    if is_outdated && replica.raft.lease_holds(world.clock(id).mono) {
+                        return Err(format!(
+                            "{id} has a lease of group {group} in a term that is over"
+                        ));
+                    }
                 }
                 let applied = replica.machine.applied();
                 let looked = self.looked.entry((id, group)).or_default();
@@ -213,4 +222,17 @@ impl Watch {
             "node {seen_at} applied entry {applied} of group {group}, which is durable only on {holders:?} of {of}"
         ))
     }
+}
+
+/// A term has got its leader: none of an earlier one may answer reads by itself any more, whether or not it is asked.
+fn no_lease_before(
+    world: &World<NodeBoot>,
+    (leader, group, term): (NodeId, GroupId, u64),
+) -> Result<(), String> {
+    let has_lease = |id: &NodeId| {
+        let raft = world.core(*id).and_then(|core| core.group(group)).map(|it| &it.raft);
+        raft.is_some_and(|it| it.term() < term && it.lease_holds(world.clock(*id).mono))
+    };
+    let Some(holder) = world.ids().find(has_lease) else { return Ok(()) };
+    Err(format!("{leader} leads group {group} in term {term} while {holder} has a lease"))
 }

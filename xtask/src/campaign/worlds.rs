@@ -39,12 +39,14 @@ pub(super) enum Worlds {
     Queues,
     /// Zones, a ceiling of memory, nodes that are replaced.
     Cramped,
+    /// Several of those at once, under any profile.
+    Crossed,
     /// Keyspaces over quorums.
     Quorums,
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 15] = [
+    const NAMED: [(Worlds, &str); 16] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -59,6 +61,7 @@ impl Worlds {
         (Worlds::Hasty, "--hasty"),
         (Worlds::Queues, "--queues"),
         (Worlds::Cramped, "--cramped"),
+        (Worlds::Crossed, "--crossed"),
         (Worlds::Quorums, "--quorums"),
     ];
 
@@ -81,6 +84,7 @@ impl Worlds {
             Worlds::Hasty => return Options::hasty(seed),
             Worlds::Queues => return Options::queues(seed),
             Worlds::Cramped => return Options::cramped(seed),
+            Worlds::Crossed => return Options::crossed(seed),
             Worlds::Backups => return Options::backups(seed),
             _ => {}
         }
@@ -140,6 +144,12 @@ impl Worlds {
             }
             Worlds::Cramped => [&MEMBERS[..], &["answered no memory", "nodes replaced"]].concat(),
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
+            Worlds::Crossed => {
+                use Worlds::*;
+                let all =
+                    [Witnesses, Rebuilds, Rot, Misreads, Backups, Stalls, Starved, Queues, Cramped];
+                all.into_iter().flat_map(Worlds::required).collect()
+            }
             Worlds::Quorums => quorums::REQUIRED.to_vec(),
         }
     }

@@ -52,6 +52,25 @@ fn scrubbing_is_off_or_rests_for_a_time() {
 }
 
 #[test]
+fn an_election_timeout_is_no_shorter_than_usual_and_requests_outlast_it() {
+    let parsed = |value: &str| {
+        let text =
+            GOOD.replace("request-timeout = \"750ms\"", &format!("election-timeout = \"{value}\""));
+        Config::parse("node.toml", &text, Begin::Configured)
+    };
+    for (value, shortest, request) in [("300ms", 300, 5), ("2s", 2_000, 8), ("5s", 5_000, 20)] {
+        let config = crate::serve::options(parsed(value).unwrap()).config;
+        let shortest = Duration::from_millis(shortest);
+        assert_eq!(config.election, (shortest, shortest * 2));
+        assert_eq!(config.request_timeout, Duration::from_secs(request));
+    }
+    for value in ["299ms", "6s", "off"] {
+        let error = parsed(value).unwrap_err().to_string();
+        assert!(error.contains("expected a time from \"300ms\" to \"5s\""), "{error}");
+    }
+}
+
+#[test]
 fn busy_polling_is_off_or_short() {
     let line = |value| format!("busy-poll = \"{value}\"\nhttp =");
     for (value, micros) in [("off", 0), ("200us", 200), ("10ms", 10_000)] {
@@ -87,7 +106,7 @@ fn every_error_names_file_line_key_and_what_was_expected() {
             "node.toml:6: `htpp`: unknown field `htpp`, expected one of `cluster`, `node`, `dir`, \
              `client`, `peer`, `http`, `etcd`, `join`, `seed`, `advertise-client`, `advertise-peer`, \
              `zone`, `default-contract`, `detector`, `replace-after`, `rebalance`, `clock-error`, `request-timeout`, \
-             `requirepass`, `cluster-mode`, `pipeline-order`, `hang-up`, \
+             `election-timeout`, `requirepass`, `cluster-mode`, `pipeline-order`, `hang-up`, \
              `tls`, `max-value`, `max-clients`, `busy-poll`, `scrub`, `disk-reserve`, \
              `snapshot-bytes`, `test-brake`, `found-at-once`, `transfer-rate`, `memory`, \
              `split-bytes`, `split-rate`, `merge-bytes`, `log-level`, `log-format`",

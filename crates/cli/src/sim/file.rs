@@ -81,31 +81,26 @@ pub(crate) fn text(plan: &Plan, report: &Report) -> String {
     lines.iter().map(|line| serde_json::to_string(line).expect("plain data") + "\n").collect()
 }
 
+fn run_line(setup: &Setup) -> RunLine {
+    RunLine {
+        profile: Name(setup.profile),
+        workload: Name(setup.workload),
+        length: Span(setup.length),
+        witness: setup.witness,
+        uneven: setup.uneven,
+        read_here: setup.read_here,
+        stay_cut: setup.stay_cut.iter().map(|(from, to)| (from.0, to.0)).collect(),
+    }
+}
+
 fn setup(setup: &Setup) -> [Line; 5] {
-    let Setup {
-        profile,
-        workload,
-        world,
-        node,
-        segment_bytes,
-        length,
-        witness,
-        read_here,
-        stay_cut,
-    } = setup;
+    let Setup { world, node, segment_bytes, .. } = setup;
     let told = |what: fn(&Contract) -> bool| node.default_contract.as_ref().is_some_and(what);
     let NetConfig { delay, loss_ppm, duplicate_ppm, reorder_ppm, late_ppm } = world.net;
     let DiskConfig { sync, fail_ppm, restart } = world.disk;
     let ClockConfig { drift_ppm, skew, wall_error, ntp } = world.clock;
     [
-        Line::Run(RunLine {
-            profile: Name(*profile),
-            workload: Name(*workload),
-            length: Span(*length),
-            witness: *witness,
-            read_here: *read_here,
-            stay_cut: stay_cut.iter().map(|(from, to)| (from.0, to.0)).collect(),
-        }),
+        Line::Run(run_line(setup)),
         Line::Network(Network {
             delay,
             loss_ppm,
@@ -273,8 +268,8 @@ impl Parts {
     }
 }
 
-fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &Nodes) -> Setup {
-    let world = WorldConfig {
+fn world(net: &Network, disks: &Disks, clocks: &Clocks, nodes: &Nodes) -> WorldConfig {
+    WorldConfig {
         nodes: nodes.count,
         net: NetConfig {
             delay: net.delay,
@@ -296,7 +291,11 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         batch: nodes.batch.unwrap_or(WorldConfig::default().batch),
         held: net.held,
         planted: Planted::NONE,
-    };
+    }
+}
+
+fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &Nodes) -> Setup {
+    let world = world(net, disks, clocks, nodes);
     let leased = nodes.leases.then(|| swarm::leased(&world));
     let contract = match nodes.on_disk {
         Some(_) => Some(swarm::on_disk(leased, &world)),
@@ -313,6 +312,7 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         clients: node::ClientsConfig { is_ordered_by_key: nodes.by_key, ..Default::default() },
         max_value: nodes.max_value,
         election: (nodes.election.0.0, nodes.election.1.0),
+        usual_election: None,
         heartbeat: nodes.heartbeat.0,
         crowd: nodes.crowd.unwrap_or(node::CROWD),
         detector: nodes.detector(),
@@ -337,9 +337,20 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         planted: Planted::NONE,
     };
     let (profile, workload, length) = (run.profile.0, run.workload.0, run.length.0);
-    let (segment_bytes, witness, read_here) = (disks.segment_bytes, run.witness, run.read_here);
+    let (segment_bytes, &RunLine { witness, uneven, read_here, .. }) = (disks.segment_bytes, run);
     let stay_cut = run.stay_cut.iter().map(|(from, to)| (NodeId(*from), NodeId(*to))).collect();
-    Setup { profile, workload, world, node, segment_bytes, length, witness, read_here, stay_cut }
+    Setup {
+        profile,
+        workload,
+        world,
+        node,
+        segment_bytes,
+        length,
+        witness,
+        uneven,
+        read_here,
+        stay_cut,
+    }
 }
 
 fn sizes((split_bytes, split_rate, merge_bytes): (u64, u64, u64)) -> node::Sizes {

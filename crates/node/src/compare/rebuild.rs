@@ -102,7 +102,9 @@ impl Node {
             }
             None if is_put_off(outcome) || is_of_another => {
                 self.give_up_rebuild(id, out);
-                self.timers.set(Timer::Rebuild(id), Some(now.mono + self.config.election.0));
+                // Before its place in the leader's line lapses.
+                let again = now.mono + self.config.usual_election().0;
+                self.timers.set(Timer::Rebuild(id), Some(again));
             }
             // Refused, or unreadable: it begins anew after a period.
             None => self.give_up_rebuild(id, out),

@@ -136,6 +136,8 @@ impl Node {
         row("node", &self.identity.node);
         row("life", &self.identity.life);
         row("catalog_epoch", &self.catalog().epoch);
+        row("election_timeout_ms", &self.config.election.0.as_millis());
+        row("lease_bound_ms", &self.timeouts.shared(&self.config).as_millis());
         row("feature_level", &self.level);
         row("feature_level_spoken", &self.config.level);
         if let Some((shortage, bytes)) = self.headroom() {

@@ -19,7 +19,9 @@ const ELECTIONS: u32 = 2;
 impl Node {
     /// The first step of a life.
     pub(crate) fn expect_news(&mut self, now: Now) {
-        self.quorums.wary_until = now.mono + ELECTIONS * self.config.election.1;
+        let (shortest, longest) = self.config.usual_election();
+        let deaf_longer = self.config.election.0 - shortest; // On probation.
+        self.quorums.wary_until = now.mono + deaf_longer + ELECTIONS * longest;
     }
 
     /// Whether requests wait: their keyspace may have been dropped while this node was down (and see `gateway::early`).
@@ -35,7 +37,11 @@ impl Node {
         if let Some(keyspace) = served.filter(|_| self.level >= crate::level::DROP_WITHOUT.0) {
             // One that is leaving counts too: it serves its clients until it is gone.
             let others = self.started().filter(|node| *node != self.identity.node);
-            let silent: Vec<NodeId> = others.filter(|node| !self.answers(now, *node)).collect();
+            // Patient gossip takes long to give one up.
+            let is_patient = self.config.election > self.config.usual_election();
+            let is_unheard = |node| is_patient && !self.alive.is_heard(now, node, self.lately());
+            let silent: Vec<NodeId> =
+                others.filter(|node| !self.answers(now, *node) || is_unheard(*node)).collect();
             if let Some(node) = silent.iter().find(|node| !lost.contains(node)) {
                 let all: Vec<String> = silent.iter().map(ToString::to_string).collect();
                 return Err(Reply::err(format!(

@@ -178,7 +178,7 @@ impl Sorted {
             // One that is disowned does not come this far.
             Record::Created(_) | Record::Disowned { .. } | Record::Dismissed => {}
             Record::Peer(_) | Record::Noted { .. } | Record::Moves(_) | Record::Cluster(_) => {}
-            Record::Applied { .. } => {}
+            Record::Applied { .. } | Record::Timeout(_) => {}
             Record::Raft { group, record } => match self.found.get_mut(&group) {
                 Some(found) => found.raft_record(at, record, &mut self.logged),
                 None => self.orphaned(group),

@@ -67,7 +67,7 @@ impl Node {
         let since = |epoch| self.gateway.stages.get(&epoch).copied().unwrap_or(now.mono);
         let stages = self.catalog().reshards().map(|(_, way)| (way.epoch, since(way.epoch)));
         self.gateway.stages = stages.collect();
-        let again = now.mono + self.config.election.0;
+        let again = now.mono + self.config.usual_election().0;
         self.timers.set(Timer::Reshard, (!self.gateway.stages.is_empty()).then_some(again));
     }
 }

@@ -364,6 +364,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("miscopied", Content::Miscopied { group: 3, index: 4, by: 300 }),
         ("unsealed", Content::Unsealed { group: 3, index: 4 }),
         ("swamped", Content::Swamped),
+        ("timeout", Content::Timeout(Duration::from_millis(900))),
     ]
 }
 
@@ -404,6 +405,7 @@ fn records() -> Vec<(&'static str, Record)> {
         ("peer", Record::Peer(identity)),
         ("raft", Record::Raft { group: 1, record: raft }),
         ("noted", Record::Noted { level: 1, vouched: vec![(NodeId(2), Position(300))] }),
+        ("timeout", Record::Timeout(Duration::from_millis(900))),
         ("disowned", Record::Disowned { by: NodeId(2) }),
         ("chunk", Record::Chunk { group: 1, index: 2, seq: 3, bytes: bytes("chunk") }),
         (

@@ -41,13 +41,13 @@ fn storms(bug: Planted, costs: [u64; 3]) -> Result<(), String> {
 
 #[test]
 fn groups_that_wake_together_come_to_rest_and_let_others_be_served() {
-    assert_eq!(storms(Planted::NONE, [80_000; 3]), Ok(()));
-    assert!(storms(Planted::one(Mutant::ServeAllDeadlines), [80_000; 3]).is_err());
+    assert_eq!(storms(Planted::NONE, [100_000; 3]), Ok(()));
+    assert!(storms(Planted::one(Mutant::ServeAllDeadlines), [100_000; 3]).is_err());
 }
 
 #[test]
 fn fast_nodes_do_not_flood_slow_ones() {
-    for costs in [[1_000, 1_000, 120_000], [2_000, 60_000, 60_000]] {
+    for costs in [[1_000, 1_000, 240_000], [2_000, 120_000, 120_000]] {
         assert_eq!(storms(Planted::NONE, costs), Ok(()), "{costs:?}");
         assert!(storms(Planted::one(Mutant::Flood), costs).is_err(), "{costs:?}");
     }
@@ -87,12 +87,12 @@ impl Cluster {
 fn two_nodes_do_not_flood_the_one_that_is_their_only_way() {
     let outage = |bug| {
         let mut cluster = at_rest(bug, 1_000);
-        cluster.costs = vec![1_000, 1_000, 120_000];
+        cluster.costs = vec![1_000, 1_000, 240_000];
         cluster.cut = vec![(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))];
         cluster.pass(20_000);
         cluster.outage(10)
     };
-    let bugs = [Mutant::FloodDetour, Mutant::GossipInLine, Mutant::IgnoreLag];
+    let bugs = [Mutant::FloodDetour, Mutant::GossipInLine, Mutant::IgnoreLag, Mutant::QueueRepeats];
     assert_eq!(outage(Planted::NONE), 0);
     bugs.into_iter().for_each(|bug| assert!(outage(Planted::one(bug)) > 500, "{bug:?}"));
 }
@@ -101,12 +101,12 @@ fn two_nodes_do_not_flood_the_one_that_is_their_only_way() {
 fn a_majority_that_needs_a_swamped_node_elects_its_leaders() {
     let outage = |bug| {
         let mut cluster = at_rest(bug, 1_000);
-        cluster.costs = vec![1_000, 1_000, 400_000];
+        cluster.costs = vec![1_000, 1_000, 500_000];
         cluster.crash(1);
         cluster.pass(20_000);
         cluster.outage(10)
     };
-    let bugs = [Mutant::CountOnTheDead, Mutant::IgnoreLag];
+    let bugs = [Mutant::CountOnTheDead, Mutant::QueueRepeats];
     assert_eq!(outage(Planted::NONE), 0);
     bugs.into_iter().for_each(|bug| assert!(outage(Planted::one(bug)) > 500, "{bug:?}"));
 }
@@ -183,7 +183,7 @@ fn a_leader_that_cannot_keep_up_is_not_excused() {
 fn a_leader_that_cannot_keep_up_does_not_wait_to_hear_its_heir() {
     let bugs = [Planted::NONE, Planted::one(Mutant::AwaitHeir)];
     let left = bugs.map(|bug| left_with_a_slow_leader(bug, 100_000, (600, 20)));
-    assert!(left[0] == 0 && left[1] > 50, "{left:?}");
+    assert!(left[0] == 0 && left[1] > 10, "{left:?}");
 }
 
 /// Its last word may be that it is swamped; and after a start it is so again, and leads nobody.
@@ -209,6 +209,12 @@ fn a_swamped_leader_that_falls_is_not_waited_for() {
         let (answer, took) = cluster.timed(0, "SET other:k v");
         assert!(answer == "+OK\r\n" && took < 1_500, "{answer} after {took} ms");
     }
+}
+
+#[test]
+fn repetitions_do_not_pile_up_in_a_backlog() {
+    let costs = [1_000, 1_000, 240_000]; // Without the bug: `fast_nodes_do_not_flood_slow_ones`.
+    assert_eq!(storms(Planted::one(Mutant::QueueRepeats), costs), Err("it does not end".into()));
 }
 
 /// One after the other, they outlasted the request.

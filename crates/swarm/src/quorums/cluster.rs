@@ -45,6 +45,7 @@ fn config(node: NodeId, of: &Nodes) -> Config {
         clients: node::ClientsConfig { is_ordered_by_key: node.0 % 2 == 1, ..Default::default() },
         max_value: 1 << 20,
         election: (Duration::from_millis(300), Duration::from_millis(600)),
+        usual_election: None,
         heartbeat: Duration::from_millis(50),
         crowd: node::CROWD,
         detector: node::Detector::default(),

@@ -5,6 +5,7 @@ mod backups;
 mod clocks;
 mod collections;
 mod contracts;
+mod crossed;
 mod cuts;
 mod evidence;
 mod explore;

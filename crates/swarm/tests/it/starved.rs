@@ -2,7 +2,7 @@
 
 use crate::{mutants::fails, recorded, seeds::hold};
 use stdx::{Mutant, Planted};
-use swarm::{Options, Profile, run_seed};
+use swarm::{Options, Plan, Profile, run_plan, run_seed};
 
 #[test]
 fn promises_are_kept_by_nodes_that_cannot_keep_up() {
@@ -12,10 +12,13 @@ fn promises_are_kept_by_nodes_that_cannot_keep_up() {
 
 #[test]
 fn a_flood_is_found() {
-    for bug in [Mutant::Flood, Mutant::FloodDetour] {
+    for bug in [Mutant::Flood, Mutant::QueueRepeats] {
         let planted = Planted::one(bug);
-        recorded::seed("starved", bug, 0..3_000, |seed| {
-            fails(&run_seed(seed, Options { planted, ..Options::starved(seed) }))
+        recorded::seed("starved", bug, 0..40_000, |seed| {
+            let plan = Plan::of(seed, &Options { planted, ..Options::starved(seed) });
+            // One world in 25, whose nodes are short of time even when all faults have ended.
+            let world = &plan.setup.world;
+            world.batch == 4 && world.turn.max.as_millis() >= 5 && fails(&run_plan(&plan, 0))
         });
     }
 }
