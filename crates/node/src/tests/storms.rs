@@ -217,6 +217,28 @@ fn repetitions_do_not_pile_up_in_a_backlog() {
     assert_eq!(storms(Planted::one(Mutant::QueueRepeats), costs), Err("it does not end".into()));
 }
 
+/// Else a new life would take a place in a backlog ahead of the promises of the last.
+#[test]
+fn no_two_lives_share_a_topic() {
+    let packet =
+        |life, content| Packet { cluster: 1, disk: 2, life, vouched: Default::default(), content };
+    let (from, to) = (NodeId(1), NodeId(2));
+    let beat = |life, round| {
+        let message = raft::Message::Heartbeat { term: 1, commit: 0, round };
+        packet(life, crate::Content::Raft { group: 1, from, to, message })
+    };
+    let around = |life, inner: &Packet| {
+        packet(life, crate::Content::Relayed { from, to, wrapped: wire::encode(inner).into() })
+    };
+    let topics = |round| {
+        let (old, new) = (beat(1, round), beat(2, round));
+        let all = [around(1, &old), around(1, &new), around(2, &old), old, new];
+        all.map(|it| crate::swamp::topic(&it).unwrap())
+    };
+    assert_eq!(topics(1), topics(2));
+    assert_eq!(BTreeSet::from(topics(1)).len(), 5);
+}
+
 /// One after the other, they outlasted the request.
 #[test]
 fn partitions_are_fenced_and_closed_side_by_side() {
