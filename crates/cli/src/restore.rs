@@ -4,6 +4,7 @@
 //! keyspace's log piece by piece. The keyspace is not served until the last piece is applied. What was cut off
 //! goes on when it is run again: the cluster knows how far it was, and of which backup and position.
 
+mod stride;
 mod target;
 
 use crate::backup::common::Common;

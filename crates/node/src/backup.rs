@@ -2,9 +2,10 @@
 //!
 //! Each step is a read of the group, so it is forwarded to whoever leads, sent again if it is lost, and answered
 //! only while a majority confirms the leader: no replica that has fallen behind is ever backed up, and a node
-//! without a replica serves a backup as well as any. The view lives at the one leader that froze it. When it no
-//! longer leads, or nobody has asked for the next chunk for a while, the view is dropped, and the next step
-//! is an error: a backup is of one state or none.
+//! without a replica serves a backup as well as any. Only the chunks of a view need no majority: they are of the
+//! moment at which it was begun. The view lives at the one leader that froze it. When it no longer leads, or nobody has
+//! asked for the next chunk for a while, the view is dropped, and the next step is an error: a backup is of one state
+//! or none.
 //! A `Begin` that is sent again may freeze a view of that name at the next leader, too, and either answer may come
 //! first: so each says which `view` it is of, and the node that has asked compares.
 //!
@@ -17,7 +18,7 @@
 //! was none, the asker may vouch for the cluster ([`VOUCHED`]), and is told the group.
 
 use crate::message::{Content, GroupId};
-use crate::proposal::{Body, Operation, Outcome};
+use crate::proposal::{Body, Operation};
 use crate::snapshot::{Claimant, Purpose, View};
 use crate::state::{Node, Timer};
 use core::hash::Hasher;
@@ -161,7 +162,7 @@ fn view_row(node: NodeId, view: &View) -> (&'static str, Reply) {
 
 impl Node {
     /// Answers a step, once the read that carries it is confirmed and the state has reached it.
-    pub(crate) fn export(&mut self, now: Now, id: GroupId, export: &Export) -> Outcome {
+    pub(crate) fn export(&mut self, now: Now, id: GroupId, export: &Export) -> Reply {
         if let Some(group) = self.groups.get_mut(&id) {
             group.backed_up = group.backed_up.max(BackedUp::Asked);
         }
@@ -175,7 +176,7 @@ impl Node {
             Export::Log { after, upto } => self.export_log(id, *after, *upto),
             Export::Hold { millis } => self.export_hold(now, id, *millis),
         };
-        Outcome::Done(vec![reply.unwrap_or_else(|refusal| refusal)])
+        reply.unwrap_or_else(|refusal| refusal)
     }
 
     fn export_begin(&mut self, now: Now, id: GroupId, backup: u64) -> Result<Reply, Reply> {
@@ -263,8 +264,8 @@ impl Node {
             refused("its view is gone: the leader changed, or nobody asked for it for too long")
         })?;
         let of = view_row(self.identity.node, view);
-        view.pace(now, group.raft.log_bytes(), &self.config);
-        let given = view.give(&mut group.machine, seq);
+        let pace = (now, group.raft.log_bytes(), &self.config);
+        let given = view.answer(pace, &mut group.machine, seq);
         if given.is_none() && view.is_being_read() {
             return Err(Reply::err("TRYAGAIN the chunk is being read from disk"));
         }

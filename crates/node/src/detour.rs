@@ -7,8 +7,8 @@
 //! Of one that flaps (`flaps`) both go on saying so, for as long as each hears the other say it along the same way.
 //!
 //! A packet is wrapped as it leaves, so nothing above knows: consensus, requests, moves and quorums all see a link that
-//! is slower. Who passes it on does not open it, and sends it straight to its receiver, so none goes in a circle. There
-//! it is admitted as if it had come by itself (`identity`).
+//! is slower. Who passes it on opens it only to thin out a backlog (`swamp`), and sends it straight to its receiver, so
+//! none goes in a circle. There it is admitted as if it had come by itself (`identity`).
 
 use crate::api::Event;
 use crate::flaps::Flaps;

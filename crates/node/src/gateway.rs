@@ -284,7 +284,7 @@ pub(crate) enum What {
         /// What is taken anew if routing has changed.
         queued: Rc<(multi::Multi, Vec<multi::Watch>)>,
     },
-    /// One part; its reply is the command's.
+    /// One part, whose reply is the command's; or one for each chunk of a restore.
     Relay {
         /// Whether something may have been done without an answer.
         write: bool,

@@ -7,6 +7,7 @@
 
 mod crowd;
 mod line;
+mod stride;
 
 use crate::api::{Config, Event};
 use crate::backup::BackedUp;
@@ -20,6 +21,7 @@ use protocol::{Effects, Input};
 use raft::Mark;
 use stdx::{Bytes, Instant, Mutant, NodeId, Now, Position, WallClock};
 use storage::Lookup;
+use stride::Stride;
 
 /// Chunks that this node writes for itself are smaller by so much: no round trip goes by between two, and while one is
 /// made nobody is served.
@@ -59,6 +61,8 @@ pub(crate) struct View {
     /// Since when its link is measured, with `bytes` then; and what that carried before, in half an election timeout.
     paced: Option<(Instant, u64)>,
     carried: usize,
+    /// Of a backup.
+    stride: Stride,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,7 +109,7 @@ impl View {
             }
         };
         let most = if config.planted.is(Mutant::FixedPieces) { usual } else { GROWTH * usual };
-        self.chunk_bytes = room.min(since / 2).clamp(least, most);
+        self.chunk_bytes = room.min(since / 2).max(self.stride.bytes).clamp(least, most);
     }
 
     /// What its link carries in half an election timeout. Several chunks may leave at once, so the last full heartbeat
@@ -164,6 +168,25 @@ impl View {
             return None; // Not a chunk that anyone in step could want.
         }
         Some((self.given.clone().expect("given before"), self.is_over()))
+    }
+
+    /// As [`View::pace`] and [`View::give`], for one who asks chunk by chunk.
+    pub(crate) fn answer(
+        &mut self,
+        (now, logged, config): (Now, usize, &Config),
+        machine: &mut Machine,
+        seq: u64,
+    ) -> Option<(Bytes, bool)> {
+        let is_new = seq == self.chunks.next();
+        if is_new {
+            self.stride.ask(now.mono, config);
+        }
+        self.pace(now, logged, config);
+        let (bytes, last) = self.give(machine, seq)?;
+        if is_new {
+            self.stride.give(now.mono, bytes.len());
+        }
+        Some((bytes, last))
     }
 }
 
@@ -244,6 +267,7 @@ impl Node {
             chunk_bytes,
             paced: None,
             carried: usize::MAX,
+            stride: Stride::default(),
         };
         group.view = Some(Box::new(view));
     }
@@ -251,8 +275,11 @@ impl Node {
     /// Freezes a view for a backup.
     pub(crate) fn freeze_for(&mut self, now: Now, id: GroupId, backup: u64) {
         self.freeze(id, Purpose::Backup { backup, since: now.mono });
+        let group = self.groups.get_mut(&id).expect("just frozen");
+        let view = group.view.as_mut().expect("just frozen");
+        view.stride.give(now.mono, view.given.as_ref().map_or(0, |head| head.len()));
         if !self.config.planted.is(Mutant::TrimBehindBackup) {
-            self.groups.get_mut(&id).expect("just frozen").backed_up = BackedUp::Copied;
+            group.backed_up = BackedUp::Copied;
         }
         self.hold_log(id);
     }

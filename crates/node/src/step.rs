@@ -93,7 +93,9 @@ impl Protocol for Node {
     }
 
     fn topic(&self, packet: &Packet) -> Option<Topic> {
-        crate::swamp::topic(packet).filter(|_| !self.config.planted.is(Mutant::QueueRepeats))
+        let planted = self.config.planted;
+        let topic = crate::swamp::topic(packet).filter(|_| !planted.is(Mutant::QueueRepeats));
+        topic.filter(|it| it.refrain.is_some() || !planted.is(Mutant::OvertakeEntries))
     }
 
     fn deadline(&self) -> Option<Instant> {

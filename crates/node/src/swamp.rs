@@ -17,9 +17,6 @@ use alloc::collections::BTreeMap;
 use protocol::{Effects, Input, Topic};
 use stdx::{Duration, Instant, Mutant, NodeId, NodeSet, Now};
 
-/// No packet that has a [`topic`] is longer, in bytes: others are not unwrapped to find that out.
-const SHORT: usize = 128;
-
 /// Who cannot keep up.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Swamp {
@@ -63,31 +60,41 @@ pub(crate) fn overtakes(content: &Content) -> bool {
     matches!(content, Content::Gossip(_) | Content::Swamped)
 }
 
-/// What is said at every deadline, and the answers to it: a backlog holds one of each for a group and a peer, however
-/// long it is, and so cannot feed on its own length. Of one life only, or a new one would overtake the promises of the
-/// last (`identity`).
+/// What is said at every deadline, and the answers to it, are refrains: a backlog holds one of each for a group and a
+/// peer, however long it is, and so cannot feed on its own length. Of one life only, or a new one would overtake the
+/// promises of the last (`identity`).
 pub(crate) fn topic(packet: &Packet) -> Option<Topic> {
     let Content::Relayed { from, to, wrapped } = &packet.content else {
-        return refrain(&packet.content).map(|(group, kind)| [packet.life, 0, group, kind]);
+        let (group, refrain) = theme(&packet.content)?;
+        return Some(Topic { subject: [packet.life, 0, group, 0], refrain });
     };
-    let inner: Packet = wire::decode_all(Some(wrapped).filter(|it| it.len() <= SHORT)?).ok()?;
-    let (group, kind) = refrain(&inner.content)?;
+    let inner: Packet = wire::decode_all(wrapped).ok()?;
+    let (group, refrain) = theme(&inner.content)?;
     // Should two ways get the same number, a packet is lost.
-    Some([packet.life, inner.life, group, kind ^ to.0 << 8 ^ from.0 << 32])
+    Some(Topic { subject: [packet.life, inner.life, group, to.0 ^ from.0 << 32], refrain })
 }
 
-/// Its group, and a number for its kind.
-fn refrain(content: &Content) -> Option<(GroupId, u64)> {
+/// Its group; and a number for its kind, if it is a refrain.
+fn theme(content: &Content) -> Option<(GroupId, Option<u8>)> {
+    use raft::Message;
     let Content::Raft { group, message, .. } = content else { return None };
     let kind = match message {
-        raft::Message::Heartbeat { .. } => 0,
-        raft::Message::HeartbeatAck { .. } => 1,
-        raft::Message::Confirm { .. } => 2,
-        raft::Message::Confirmed { .. } => 3,
-        raft::Message::PreVote { .. } => 4,
-        raft::Message::PreVoteReply { .. } => 5,
-        raft::Message::Quiet { .. } => 6,
-        raft::Message::QuietAck { .. } => 7,
+        // One kind: the leader's last word says whether a follower needs a deadline.
+        Message::Heartbeat { .. } | Message::Quiet { .. } => Some(0),
+        Message::HeartbeatAck { .. } => Some(1),
+        Message::Confirm { .. } => Some(2),
+        Message::Confirmed { .. } => Some(3),
+        Message::PreVote { .. } => Some(4),
+        Message::PreVoteReply { .. } => Some(5),
+        Message::QuietAck { .. } => Some(6),
+        // If a later heartbeat is answered before these, the leader takes them for lost (`raft::flow`).
+        Message::Append { .. }
+        | Message::AppendAck { .. }
+        | Message::AppendReject { .. }
+        | Message::Chunk { .. }
+        | Message::ChunkAck { .. } => None,
+        // A follower that hears these after `Quiet` does not rest.
+        Message::Commit { .. } | Message::ReadIndexReply { .. } => None,
         _ => return None,
     };
     Some((*group, kind))

@@ -6,9 +6,9 @@
 //! [`Action`]s in order, and reports [`Host::synced`] or [`Host::sync_failed`]. A crash may fall between any
 //! two actions. A machine with a real clock bounds the batch by time as well ([`Host::turn_while`]).
 
-use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming, Topic};
-use alloc::collections::btree_map::Entry;
-use alloc::collections::{BTreeMap, VecDeque};
+use crate::refrains::Refrains;
+use crate::{Digest, Effects, Input, Link, Protocol, Record, Renaming};
+use alloc::collections::VecDeque;
 use alloc::format;
 use core::hash::{Hash, Hasher};
 use core::ops::Range;
@@ -66,8 +66,8 @@ pub struct Host<P: Protocol> {
     heard: Range<u64>,
     /// So many at their front have overtaken the others, and have no numbers.
     urgent: usize,
-    /// Of those that have joined a backlog and have a [topic](Protocol::topic): the newest that came on it since.
-    newer: BTreeMap<(NodeId, Topic), Option<P::Message>>,
+    /// Those that have joined a backlog, and are said again and again.
+    refrains: Refrains<P::Message>,
     capacity: usize,
     /// Whether requests have taken all the time of the last turn.
     is_thronged: bool,
@@ -100,7 +100,7 @@ impl<P: Protocol> Host<P> {
             inputs: VecDeque::new(),
             heard: 0..0,
             urgent: 0,
-            newer: BTreeMap::new(),
+            refrains: Refrains::new(),
             capacity,
             is_thronged: false,
             held: VecDeque::new(),
@@ -173,9 +173,9 @@ impl<P: Protocol> Host<P> {
 
     /// Queues a message from the network. Dropped if the queue is full (a network may lose messages) or if the
     /// sender claims to be this node (self-sends never touch the network). True if it was queued. An
-    /// [urgent](Protocol::is_urgent) one does not wait behind a whole turn's inputs, nor does one join them whose
-    /// [topic](Protocol::topic) waits already.
-    pub fn receive(&mut self, from: NodeId, message: P::Message) -> bool {
+    /// [urgent](Protocol::is_urgent) one does not wait behind a whole turn's inputs, and a [refrain](Protocol::topic)
+    /// that waits among them takes no second place.
+    pub fn receive(&mut self, from: NodeId, mut message: P::Message) -> bool {
         if from == self.me || self.room() == 0 || self.stopped {
             return false;
         }
@@ -185,13 +185,12 @@ impl<P: Protocol> Host<P> {
             self.urgent += 1;
             return true;
         }
-        if is_behind && let Some(topic) = self.core.topic(&message) {
-            match self.newer.entry((from, topic)) {
-                Entry::Vacant(first) => _ = first.insert(None),
-                Entry::Occupied(mut waiting) => {
-                    waiting.insert(Some(message));
-                    return true;
-                }
+        if (is_behind || !self.refrains.is_empty())
+            && let Some(topic) = self.core.topic(&message)
+        {
+            match self.refrains.offer((from, topic), message, self.heard.end) {
+                Some(returned) => message = returned,
+                None => return true,
             }
         }
         self.inputs.push_back(Input::Message { from, message });
@@ -199,20 +198,20 @@ impl<P: Protocol> Host<P> {
         true
     }
 
-    /// The next input; in place of a message the newest on its topic.
+    /// The next input; in place of a refrain the newest.
     fn next_input(&mut self) -> Input<P> {
         let mut input = self.inputs.pop_front().expect("one waits");
         if let Input::Message { from, message } = &mut input
             && *from != self.me
+            && self.urgent == 0
         {
-            self.heard.start += u64::from(self.urgent == 0);
-            let topic = (!self.newer.is_empty()).then(|| self.core.topic(message)).flatten();
-            if let Some(newer) = topic.and_then(|topic| self.newer.remove(&(*from, topic))?) {
-                *message = newer;
+            if let Some(newest) = self.refrains.leave(self.heard.start) {
+                *message = newest;
             }
+            self.heard.start += 1;
         }
         self.urgent = self.urgent.saturating_sub(1);
-        assert!(!self.inputs.is_empty() || self.newer.is_empty(), "a topic without its message");
+        assert!(!self.heard.is_empty() || self.refrains.is_empty(), "a refrain without a place");
         input
     }
 
@@ -249,7 +248,7 @@ impl<P: Protocol> Host<P> {
     pub fn sync_failed(&mut self) {
         self.stopped = true;
         self.inputs.clear();
-        self.newer.clear();
+        self.refrains = Refrains::new();
         self.held.clear();
     }
 
@@ -422,7 +421,7 @@ where
             inputs: self.inputs.clone(),
             heard: self.heard.clone(),
             urgent: self.urgent,
-            newer: self.newer.clone(),
+            refrains: self.refrains.clone(),
             capacity: self.capacity,
             is_thronged: self.is_thronged,
             held: self.held.clone(),

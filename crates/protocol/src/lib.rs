@@ -13,6 +13,7 @@
 //! | `effects` | what a step may do: [`Effects`] |
 //! | `host` | [`Host`]: batches, syncs, releases; [`Action`] is all it asks of the machine |
 //! | `quorum` | majorities, as pure arithmetic |
+//! | `refrains` | what is said again and again takes one place in a backlog: [`Topic`] |
 #![no_std]
 #![forbid(unsafe_code)]
 extern crate alloc;
@@ -20,19 +21,18 @@ extern crate alloc;
 mod effects;
 pub mod host;
 pub mod quorum;
+mod refrains;
 
 #[cfg(test)]
 mod tests;
 
 pub use effects::{Effects, Link};
 pub use host::{Action, BATCH_INPUTS, Host};
+pub use refrains::Topic;
 pub use stdx::{Digest, Instant, Mutant, NodeId, NodeSet, Now, Planted, Position, Prng};
 pub use wire::Wire;
 
 use alloc::collections::BTreeMap;
-
-/// What [`Protocol::topic`] tells messages of one sender apart by.
-pub type Topic = [u64; 4];
 
 /// A replicated state machine's core: inputs in, effects out, nothing else.
 pub trait Protocol: Sized + Clone {
@@ -75,8 +75,8 @@ pub trait Protocol: Sized + Clone {
         false
     }
 
-    /// What a message is about, if its sender says such things again and again, and the newest is worth all before it.
-    /// In a backlog that one takes the place of the oldest, as if the network had lost those and let it overtake.
+    /// What a message is about, if it is a refrain or must not be overtaken by one. In a backlog the newest refrain
+    /// takes the place of the oldest, as if the network had lost those and let it overtake.
     fn topic(&self, _message: &Self::Message) -> Option<Topic> {
         None
     }

@@ -61,7 +61,10 @@ impl Protocol for Core {
         message.0 >= 900
     }
     fn topic(&self, message: &Number) -> Option<Topic> {
-        (100..900).contains(&message.0).then_some([message.0 / 100, 0, 0, 0])
+        // Digits: the subject, the kind of refrain or 9 for none, a count.
+        let refrain = Some((message.0 / 10 % 10) as u8).filter(|kind| *kind != 9);
+        let subject = [message.0 / 100, 0, 0, 0];
+        (100..900).contains(&message.0).then_some(Topic { subject, refrain })
     }
     fn deadline(&self) -> Option<Instant> {
         None
@@ -174,6 +177,29 @@ fn in_a_backlog_the_newest_on_a_topic_takes_the_place_of_the_oldest() {
     ]);
     hear(&[(PEER, 2), (PEER, 3), (PEER, 106)]);
     assert_eq!(host.core().heard, [101, 102, 1, 1, 105, 201, 104, 1, 2, 3, 106]);
+}
+
+#[test]
+fn a_refrain_overtakes_only_refrains_and_other_subjects() {
+    for (came, heard) in [
+        (&[1, 1, 101, 111, 190, 102, 112, 103][..], &[1, 1, 101, 111, 190, 103, 112][..]),
+        (&[1, 1, 101, 290, 111, 102], &[1, 1, 102, 290, 111]),
+        (&[101, 1, 102, 103], &[101, 1, 103]), // The first came before the backlog.
+        (&[1, 1, 101, 900, 102], &[900, 1, 1, 102]),
+        // A turn passes at 0, and leaves less than a backlog.
+        (&[1, 1, 101, 0, 190, 102], &[1, 1, 101, 190, 102]),
+        (&[1, 101, 102, 190, 103, 0, 0, 104], &[1, 101, 102, 190, 104]),
+    ] {
+        let mut host = host();
+        host.set_batch(2);
+        for number in came.iter().chain(&[0; 4]) {
+            match number {
+                0 => host.turn(&mut Now::default, &mut VecDeque::new()),
+                _ => assert!(host.receive(PEER, Number(*number))),
+            }
+        }
+        assert_eq!(host.core().heard, heard);
+    }
 }
 
 #[test]

@@ -168,7 +168,10 @@ impl Raft {
             || self.config.planted.is(Mutant::AlwaysCede);
         let stands = matches!(self.role, Role::PreCandidate { .. }) && is_new;
         let is_serious = self.configuration().votes(rival) && !self.is_witness(rival);
-        let is_ahead = (term, last, rival) > (self.term + 1, self.log.last(), self.config.id);
+        // Nobody stands back for a witness, so that one loses every tie.
+        let defers = self.is_a_witness() && !self.config.planted.is(Mutant::WitnessNeverCedes);
+        let own = (!defers).then_some(self.config.id);
+        let is_ahead = (term, last, Some(rival)) > (self.term + 1, self.log.last(), own);
         stands && is_serious && is_ahead && !self.config.planted.is(Mutant::NeverCede)
     }
 

@@ -30,6 +30,7 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::SpoilLateElection, include_str!("../testdata/late_election.txt")),
         (Mutant::NeverCede, include_str!("../testdata/crossed_pre_votes.txt")),
         (Mutant::AlwaysCede, include_str!("../testdata/crossed_pre_votes.txt")),
+        (Mutant::WitnessNeverCedes, include_str!("../testdata/witness_cedes.txt")),
         (Mutant::GapStartsOver, include_str!("../testdata/snapshot_window.txt")),
         (Mutant::PeerUpUnheard, include_str!("../testdata/absent.txt")),
         (Mutant::RestThroughLostRound, include_str!("../testdata/crowded_reads.txt")),

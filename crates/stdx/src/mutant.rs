@@ -125,6 +125,8 @@ pub enum Mutant {
     ReviveLease,
     /// node: every repetition of a heartbeat or its answer takes a place of its own in a backlog.
     QueueRepeats,
+    /// node: in a backlog heartbeats and their answers overtake entries and theirs.
+    OvertakeEntries,
     /// node: a new leader of the catalog changes its members by what it has applied so far.
     StewardTooSoon,
     /// node: the feature level is raised as soon as the catalog's leader speaks it.
@@ -509,6 +511,8 @@ pub enum Mutant {
     NeverCede,
     /// raft: a candidate stands back for the same rival however often that one fails.
     AlwaysCede,
+    /// raft: a witness with the higher id does not stand back for a full replica.
+    WitnessNeverCedes,
     /// node: a candidate asks a swamped voter again and again, since a dead one could vote instead.
     CountOnTheDead,
     /// raft: one chunk of a snapshot travels at a time, however far.
@@ -517,6 +521,8 @@ pub enum Mutant {
     WindowIgnoresDelay,
     /// raft: a snapshot starts over when one of the chunks that travel together is lost.
     GapStartsOver,
+    /// node: each chunk of a backup waits until a majority has confirmed the leader.
+    ConfirmEachChunk,
     /// node: who has voted waits for a candidate whose node is not heard.
     BackTheDead,
     /// node: a peer is not excused though all that it says goes through a node that cannot keep up.

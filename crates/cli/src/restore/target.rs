@@ -1,5 +1,6 @@
 //! The keyspace that is restored: closed, filled partition by partition, and opened.
 
+use super::stride::Stride;
 use super::{CHUNK, Restore};
 use crate::backup::Progress;
 use crate::backup::parts::{
@@ -8,6 +9,7 @@ use crate::backup::parts::{
 use crate::client::{Client, Fields};
 use crate::{Failure, out};
 use node::Replay;
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use wire::resp::{ProtocolError, Reply};
 
@@ -200,24 +202,59 @@ impl<'a> Target<'a> {
         &mut self,
         to: &Status,
         (id, time): (u64, u64),
-        chunks: impl Iterator<Item = Vec<u8>>,
+        mut chunks: impl Iterator<Item = Vec<u8>>,
     ) -> Result<(), Failure> {
         let next = if to.id == id && !to.is_whole { to.next } else { 0 };
         let mut progress = Progress::new(format!("keyspace {}", to.name));
+        let (mut pieces, mut stride) = (VecDeque::new(), Stride::new());
         let (mut seq, mut bytes) = (0, 0);
-        for chunk in chunks {
-            bytes += chunk.len() as u64;
-            if seq >= next {
-                let head = [id, seq, time].map(|it| it.to_string());
-                let words: Vec<&[u8]> =
-                    head.iter().map(String::as_bytes).chain(chunk.chunks(PART)).collect();
-                self.say("CHUNK", &to.name, &words)?;
-                progress.saw(bytes);
+        loop {
+            while stride.has_room(pieces.make_contiguous())
+                && let Some(piece) = chunks.next()
+            {
+                pieces.push_back(piece);
             }
-            seq += 1;
+            let done = match &pieces.make_contiguous()[..] {
+                [] => break,
+                _ if seq < next => 1,
+                all => self.give(&to.name, [id, seq, time], all, &mut stride)?,
+            };
+            bytes += pieces.drain(..done).map(|it| it.len() as u64).sum::<u64>();
+            seq += done as u64;
+            progress.saw(bytes);
         }
         self.say("WHOLE", &to.name, &[id.to_string().as_bytes(), seq.to_string().as_bytes()])
             .map(|_| ())
+    }
+
+    /// Gives the first `pieces`, of which the very first has that `seq`; how many are known to be added. What fails
+    /// together is said again alone, where it is seen why.
+    fn give(
+        &mut self,
+        name: &str,
+        head @ [_, seq, _]: [u64; 3],
+        pieces: &[Vec<u8>],
+        stride: &mut Stride,
+    ) -> Result<usize, Failure> {
+        let pieces = stride.first(pieces);
+        let head = head.map(|it| it.to_string());
+        let parts = pieces.iter().flat_map(|it| [&[][..]].into_iter().chain(it.chunks(PART)));
+        let words: Vec<&[u8]> = head.iter().map(String::as_bytes).chain(parts.skip(1)).collect();
+        let began = Instant::now();
+        if pieces.len() == 1 {
+            self.say("CHUNK", name, &words)?;
+        } else {
+            let step = ["ATOLL", "RESTORE", "CHUNKS", name].map(str::as_bytes);
+            let said = self.client.answer(&[&step, &words[..]].concat());
+            let end = seq + pieces.len() as u64;
+            if !matches!(said, Ok(Reply::Int(next)) if u64::try_from(next).is_ok_and(|it| it >= end))
+            {
+                stride.failed();
+                return Ok(0);
+            }
+        }
+        stride.done(began.elapsed());
+        Ok(pieces.len())
     }
 
     /// Refused by a partition that is whole and has keys.

@@ -1,5 +1,5 @@
 //! ATOLL BACKUP and ATOLL RESTORE: what `atoll backup` and `atoll restore` say, one command a step, so that
-//! one chunk is in flight and memory is bounded by it. Stock clients may say it too.
+//! memory is bounded by what one carries. Stock clients may say it too.
 //!
 //! A connection makes one backup at a time; when it closes, the backup is over and its view is freed.
 //!
@@ -27,9 +27,12 @@ const USAGE: &str = "ERR usage: ATOLL WITH DEADLINE <milliseconds, 1 to 3600000>
                      BACKUP CHUNK seq | BACKUP END | BACKUP LOG keyspace index term tail upto | \
                      BACKUP HOLD keyspace milliseconds | BACKUP ORIGIN | \
                      RESTORE CREATE keyspace [clause ...] | RESTORE CLOSE default | RESTORE STATUS keyspace | \
-                     RESTORE CHUNK keyspace backup seq time part [part ...] | \
+                     RESTORE CHUNK|CHUNKS keyspace backup seq time part [part ...] | \
                      RESTORE WHOLE keyspace backup chunks | RESTORE OPEN keyspace | REBUILD keyspace | \
                      TRUST keyspace";
+
+/// So many chunks may come in one command.
+const CHUNKS: u64 = 64;
 
 /// The backup that a connection makes.
 #[derive(Clone, Debug)]
@@ -287,14 +290,13 @@ impl Node {
     ) -> Result<(), Reply> {
         let (group, write, operation) = if args.is(2, "status") && args.len() == 4 {
             (group, false, Operation::Loaded)
-        } else if args.is(2, "chunk") && args.len() >= 8 {
+        } else if (args.is(2, "chunk") || args.is(2, "chunks")) && args.len() >= 8 {
             self.has_space(group, crate::Shortage::Growth)?;
-            let (backup, seq) = (number(args, 4)?, number(args, 5)?);
-            let time = WallClock(number(args, 6)?);
-            let bytes: Vec<u8> = args.iter().skip(7).flatten().copied().collect();
-            let fences = self.fences_for(whose(&name), seq, &bytes)?;
-            let load = Load::Chunk { backup, seq, time, fences, bytes: bytes.into() };
-            (group, true, Operation::Load(load))
+            let loads = self.loads(whose(&name), args)?.into_iter();
+            let parts = loads.map(|load| (group, Vec::new(), Operation::Load(load))).collect();
+            self.wait(now, id, What::Relay { write: true }, vec![args.clone()]);
+            self.send_parts(now, id, true, parts, out);
+            return Ok(());
         } else if args.is(2, "whole") && args.len() == 6 {
             let (backup, chunks) = (number(args, 4)?, number(args, 5)?);
             (group, true, Operation::Load(Load::Whole { backup, chunks }))
@@ -305,6 +307,23 @@ impl Node {
         };
         self.relay(now, id, (group, write, operation), args.clone(), out);
         Ok(())
+    }
+
+    /// The chunks of a command. Each is a write of its own, and is refused should it overtake the one before.
+    fn loads(&self, keyspace: &str, args: &Args) -> Result<Vec<Load>, Reply> {
+        let (backup, first) = (number(args, 4)?, number(args, 5)?);
+        let time = WallClock(number(args, 6)?);
+        let parts: Vec<&[u8]> = args.iter().skip(7).collect();
+        let chunks = parts.split(|part| part.is_empty() && args.is(2, "chunks"));
+        let load = |(parts, nth): (&[&[u8]], u64)| {
+            let seq = first.checked_add(nth).filter(|_| nth < CHUNKS).ok_or_else(|| {
+                Reply::err(format!("ERR restore: more than {CHUNKS} chunks, or beyond the last"))
+            })?;
+            let bytes = parts.concat();
+            let fences = self.fences_for(keyspace, seq, &bytes)?;
+            Ok(Load::Chunk { backup, seq, time, fences, bytes: bytes.into() })
+        };
+        chunks.zip(0..).map(load).collect()
     }
 
     /// The fences that a chunk brings; refused if its keys are not for this keyspace.

@@ -191,9 +191,7 @@ impl Busy {
     /// The commands that are not taken anew; each with its reply, if it has one of its own.
     pub(super) fn ended(&self) -> impl Iterator<Item = (&Args, Option<&Reply>)> {
         let has_replies = match self.what {
-            What::Batch(_) | What::Relay { .. } => {
-                self.parts.iter().any(|it| !it.replies.is_empty())
-            }
+            What::Batch(_) => self.parts.iter().any(|it| !it.replies.is_empty()),
             _ => matches!(self.what, What::Dealt),
         };
         let (parts, others) =

@@ -140,6 +140,13 @@ impl Node {
                 return;
             }
             Outcome::Done(replies) => busy.parts[part].replies = replies,
+            // Taken anew, it might end as if none of its chunks had been added.
+            Outcome::Stale(_)
+                if matches!(busy.what, What::Relay { .. }) && busy.parts.len() > 1 =>
+            {
+                busy.parts[part].replies =
+                    vec![Reply::err("UNKNOWN outcome: keyspaces have changed")];
+            }
             Outcome::Stale(newer) => {
                 self.rerouted(now, id, part, newer.max(epoch), out);
                 return;
@@ -197,7 +204,10 @@ impl Node {
             What::Batch(_) => conn.reply_to_batch(busy),
             What::Dealt => conn.collect(busy),
             What::Relay { .. } => {
-                let reply = busy.parts[0].replies.first().unwrap_or(&Reply::Null);
+                // Only chunks of a restore are several: how far they have come, or why the first was refused.
+                let reach = |it: &&Reply| if let Reply::Int(next) = it { *next } else { i64::MIN };
+                let replies = busy.parts.iter().rev().filter_map(|part| part.replies.first());
+                let reply = replies.max_by_key(reach).unwrap_or(&Reply::Null);
                 let refusal = conn.backup.as_mut().and_then(|it| it.admit(reply).err());
                 conn.reply_with_evidence(0, refusal.as_ref().unwrap_or(reply));
             }

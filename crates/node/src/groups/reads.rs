@@ -3,6 +3,7 @@
 //! out. Reads and questions are numbered from one count, so a question is about lower numbers only.
 //! Long ones take turns with the node's other work (`docs/decisions/2027-01-04-crowds.md`).
 
+use crate::backup::Export;
 use crate::group::{Asker, Group, PendingRead, Proof};
 use crate::machine::NotYet;
 use crate::message::GroupId;
@@ -11,12 +12,15 @@ use crate::state::Node;
 use alloc::collections::BTreeSet;
 use protocol::{Effects, Input};
 use stdx::{Duration, Mutant, NodeId, Now, WallClock};
+use wire::resp::Reply;
 
 /// More reads of one group do not wait: who is refused asks again.
 const MOST: usize = 1 << 16;
 /// After so much [`data::Work`], some milliseconds, the other reads of a group wait for the next turn: a hundred that
 /// each walk all keys would else keep the node from its heartbeats.
 const TOIL: u64 = 1 << 22;
+/// What a byte of a backup counts for.
+const BYTE: u64 = 4;
 
 impl Node {
     /// Someone asks for a linearizable read; answered once confirmed and applied. A follower asks its leader if the
@@ -80,6 +84,10 @@ impl Node {
                 self.run_reads(now, id, out); // Since they came: its core may not answer any more.
                 continue;
             }
+            if group.view.is_some() && !self.give_chunks(now, (id, here), out) {
+                continue;
+            }
+            let Some(group) = self.groups.get_mut(&id) else { continue };
             group.next_context += 1;
             let context = group.next_context;
             let new = group.reads.values_mut().filter(|it| it.proof == Proof::Wanted { here });
@@ -90,6 +98,32 @@ impl Node {
             };
             self.drive(now, id, Input::Request(request), out);
         }
+    }
+
+    /// Answers those who ask for a chunk of the view: what is frozen cannot be stale. Whether other reads are left.
+    fn give_chunks(
+        &mut self,
+        now: Now,
+        (id, here): (GroupId, bool),
+        out: &mut Effects<Node>,
+    ) -> bool {
+        let group = self.groups.get_mut(&id).expect("just seen");
+        let view =
+            group.view.as_ref().filter(|_| !self.config.planted.is(Mutant::ConfirmEachChunk));
+        let is_chunk = |read: &PendingRead| match read.body.operation {
+            Operation::Export(Export::Chunk { backup, .. }) => {
+                view.is_some_and(|it| it.serves(backup))
+            }
+            _ => false,
+        };
+        let new = || group.reads.iter().filter(|(_, it)| it.proof == Proof::Wanted { here });
+        let chunks: Vec<u64> = new().filter(|(_, it)| is_chunk(it)).map(|it| *it.0).collect();
+        let is_more = new().count() > chunks.len();
+        for number in &chunks {
+            group.reads.get_mut(number).expect("just seen").proof = Proof::Index(0);
+        }
+        chunks.into_iter().for_each(|number| self.run_read(now, id, number, out));
+        is_more
     }
 
     pub(super) fn read_ready(
@@ -201,11 +235,28 @@ impl Node {
         {
             let (asker, export) = (read.asker, export.clone());
             group.reads.remove(&context);
-            let outcome = self.export(now, id, &export);
-            self.answer_read(now, id, asker, outcome, out);
-            return;
+            return self.read_export(now, (id, asker), &export, out);
         }
         self.read_state(now, (id, context), (wall, seed), out);
+    }
+
+    fn read_export(
+        &mut self,
+        now: Now,
+        (id, asker): (GroupId, Asker),
+        export: &Export,
+        out: &mut Effects<Node>,
+    ) {
+        let reply = self.export(now, id, export);
+        if let (Some(Reply::Bulk(chunk)), Some(group)) =
+            (reply.field("chunk"), self.groups.get_mut(&id))
+        {
+            group.toil += chunk.len() as u64 * BYTE;
+            if group.is_weary() {
+                self.go_on_later(id, out);
+            }
+        }
+        self.answer_read(now, id, asker, Outcome::Done(vec![reply]), out);
     }
 
     fn read_state(

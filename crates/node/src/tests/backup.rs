@@ -449,6 +449,32 @@ fn a_keyspace_is_restored_whole_or_not_seen() {
 }
 
 #[test]
+fn several_chunks_are_added_in_one_command_as_far_as_they_follow() {
+    let (taken, old) = source("account");
+    let pieces = pieces(taken.at(taken.index).unwrap(), "account", 9);
+    let (whole, pieces) = pieces.split_last().unwrap();
+    let together = |which: &[&Args]| -> Args {
+        let head =
+            which[0].iter().take(7).map(|it| if it == b"CHUNK" { &b"CHUNKS"[..] } else { it });
+        let parts = which.iter().flat_map(|it| [&[][..]].into_iter().chain(it.iter().skip(7)));
+        head.chain(parts.skip(1)).collect()
+    };
+    let broken: Args = pieces[0].iter().take(7).chain([&b"nonsense"[..]]).collect();
+    let all: Vec<&Args> = pieces.iter().collect();
+    for n in 0..3 {
+        let mut trio = Trio::with(256 << 10, roomy);
+        assert_eq!(trio.run(n, 2, &["ATOLL RESTORE CREATE account"]), "+OK");
+        let mut say = |which: &[&Args]| trio.call(n, 2, together(which));
+        assert_eq!(say(&all[1..3]), Reply::err("ERR restore: chunk 1, expected the first"));
+        assert_eq!(say(&[all[0], all[1], &broken, all[3]]), Reply::int(2));
+        assert!(say(&[all[2]; 65]).is_error());
+        assert_eq!(say(&all[1..]), Reply::int(all.len()));
+        assert_eq!(trio.call(n, 2, whole.clone()), Reply::int(all.len()));
+        assert_eq!(visible(&trio, 2), visible(&old, 2));
+    }
+}
+
+#[test]
 fn a_table_on_disk_is_restored_as_well() {
     let trio = Trio::with(256 << 10, |n| on_disk(roomy(n)));
     restores_into(trio, " TABLE disk").unwrap();

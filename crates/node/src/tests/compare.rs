@@ -376,7 +376,7 @@ fn a_replica_that_a_snapshot_has_freed_from_quarantine_may_lead() {
 #[test]
 fn a_replica_is_rebuilt_under_load() {
     let plant = plant(2, Mutant::SkipCommand);
-    let small = |n| Config { snapshot_bytes: 32 << 10, chunk_bytes: 20, ..plant(n) };
+    let small = |n| Config { snapshot_bytes: 32 << 10, chunk_bytes: 4, ..plant(n) };
     let mut trio = Trio::with(256 << 10, small);
     assert_eq!(trio.run(0, 1, &["KEYSPACE LEADER default TO 1"]), "+OK");
     writes(&mut trio, 100);

@@ -1,5 +1,6 @@
 //! A node behind links that carry little: it catches up at their speed, is heard meanwhile, and slows nobody.
 
+mod backups;
 mod far;
 
 use super::leaders::{Cluster, planted};
@@ -215,6 +216,31 @@ fn a_command_is_not_forwarded_again_and_again_to_a_leader_that_is_far() {
     cluster.link();
     cluster.fill_each(1, 5);
     assert_eq!(cluster.link().forwarded, 5);
+}
+
+/// Its heartbeats are thinned out. Were a later one answered ahead of entries, those would be taken for lost.
+#[test]
+fn entries_are_not_sent_again_for_waiting_in_a_backlog() {
+    const WRITES: u64 = 3_000;
+    let copies = |bug| {
+        let mut cluster = Cluster::new(3, planted(bug));
+        cluster.pass(3_000);
+        cluster.does("KEYSPACE CREATE k0 PARTITIONS 300");
+        cluster.pass(5_000);
+        cluster.costs = vec![1_000, 1_000, 800_000];
+        for from in [1, 2] {
+            let link = Narrow { is_wide: true, is_untold: true, ..Narrow::default() };
+            cluster.narrow.insert((NodeId(from), NodeId(3)), link);
+        }
+        for key in 0..WRITES {
+            cluster.ask(0, &format!("SET k0:{key} {}", "v".repeat(2_000)));
+            cluster.pass(1);
+        }
+        cluster.pass(20_000);
+        cluster.narrow.values().map(|it| it.bulk).sum::<u64>() * 100 / (WRITES * 2_000)
+    };
+    let percent = [Planted::NONE, Planted::one(stdx::Mutant::OvertakeEntries)].map(copies);
+    assert!(percent[0] < 108 && percent[1] > 116, "{percent:?}");
 }
 
 /// How many keyspaces the third of three nodes leads.

@@ -85,16 +85,20 @@ impl Cluster {
 /// On the real binary no node served for as long as anybody watched.
 #[test]
 fn two_nodes_do_not_flood_the_one_that_is_their_only_way() {
-    let outage = |bug| {
+    let outage = |bug, cost| {
         let mut cluster = at_rest(bug, 1_000);
-        cluster.costs = vec![1_000, 1_000, 240_000];
+        cluster.costs = vec![1_000, 1_000, cost];
         cluster.cut = vec![(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))];
         cluster.pass(20_000);
         cluster.outage(10)
     };
-    let bugs = [Mutant::FloodDetour, Mutant::GossipInLine, Mutant::IgnoreLag, Mutant::QueueRepeats];
-    assert_eq!(outage(Planted::NONE), 0);
-    bugs.into_iter().for_each(|bug| assert!(outage(Planted::one(bug)) > 500, "{bug:?}"));
+    assert_eq!(outage(Planted::NONE, 240_000), 0);
+    for bug in [Mutant::FloodDetour, Mutant::GossipInLine, Mutant::QueueRepeats] {
+        assert!(outage(Planted::one(bug), 240_000) > 500, "{bug:?}");
+    }
+    // Behind a slower node some groups wait for a leader anyway.
+    let slower = [Planted::NONE, Planted::one(Mutant::IgnoreLag)].map(|bug| outage(bug, 300_000));
+    assert!(slower[0] < 3_000 && slower[1] > 6_000, "{slower:?}");
 }
 
 #[test]
@@ -182,8 +186,8 @@ fn a_leader_that_cannot_keep_up_is_not_excused() {
 #[test]
 fn a_leader_that_cannot_keep_up_does_not_wait_to_hear_its_heir() {
     let bugs = [Planted::NONE, Planted::one(Mutant::AwaitHeir)];
-    let left = bugs.map(|bug| left_with_a_slow_leader(bug, 100_000, (600, 20)));
-    assert!(left[0] == 0 && left[1] > 10, "{left:?}");
+    let left = bugs.map(|bug| left_with_a_slow_leader(bug, 120_000, (600, 20)));
+    assert!(left[0] == 0 && left[1] > 30, "{left:?}");
 }
 
 /// Its last word may be that it is swamped; and after a start it is so again, and leads nobody.
@@ -237,6 +241,21 @@ fn no_two_lives_share_a_topic() {
     };
     assert_eq!(topics(1), topics(2));
     assert_eq!(BTreeSet::from(topics(1)).len(), 5);
+}
+
+/// Else `Quiet` would overtake a heartbeat, and the follower expect more from a leader that says no more.
+#[test]
+fn a_leaders_last_word_is_heard_last() {
+    let said = [
+        raft::Message::Heartbeat { term: 1, commit: 0, round: 1 },
+        raft::Message::Quiet { term: 1, index: 0 },
+    ];
+    let [beat, quiet] = said.map(|message| {
+        let content = crate::Content::Raft { group: 1, from: NodeId(1), to: NodeId(2), message };
+        let packet = Packet { cluster: 1, disk: 2, life: 3, vouched: Default::default(), content };
+        crate::swamp::topic(&packet).unwrap()
+    });
+    assert_eq!(beat, quiet);
 }
 
 /// One after the other, they outlasted the request.
