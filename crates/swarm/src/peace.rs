@@ -144,7 +144,8 @@ impl Run<'_> {
             let all = catalog.into_iter().flat_map(Catalog::partitions);
             for (_, partition) in all.filter(|(keyspace, _)| keyspace.active) {
                 let here = core.group(partition.group).map(|group| group.info.replica);
-                if here != partition.replica_on(id) {
+                let awaits_repair = core.damaged().any(|it| it.keyspace.group == partition.group);
+                if here != partition.replica_on(id) && !awaits_repair {
                     return Some(format!("node {id} has not followed keyspace {}", partition.name));
                 }
             }

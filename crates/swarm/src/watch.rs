@@ -70,13 +70,17 @@ impl Watch {
                     }
                 }
                 let applied = replica.machine.applied();
+                // Its log may be damaged before anything is applied.
+                let is_new = !self.looked.contains_key(&(id, group));
                 let looked = self.looked.entry((id, group)).or_default();
-                if self.witness && looked.0 != applied && applied > 0 {
+                if self.witness && (looked.0 != applied || is_new) {
                     looked.0 = applied;
                     for (replica, node) in &replica.info.keyspace.members {
                         self.places.insert((group, *replica), *node);
                     }
-                    self.durable(world, id, (group, replica))?;
+                    if applied > 0 {
+                        self.durable(world, id, (group, replica))?;
+                    }
                 }
                 self.compare_replica(id, (group, replica), every)?;
             }
