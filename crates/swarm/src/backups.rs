@@ -24,6 +24,8 @@ const COPY: &str = "copy";
 const INCREMENTS: u32 = 4;
 /// About so large are the pieces of its restore.
 const PIECE: usize = 256;
+/// So many are first said in one command; those that its answer does not cover, each alone.
+const STRIDE: usize = 3;
 
 /// When it takes a step, and what it begins then if nothing is under way.
 pub(crate) fn backups(draw: &Draw, mut prng: Prng) -> Vec<Request> {
@@ -145,14 +147,22 @@ impl Archivist {
         said(&format!("BACKUP BEGIN {}", self.name))
     }
 
-    /// Every step of a restore may be said again; none may be refused for good.
-    fn restored(&mut self, reply: &Reply) -> Result<(), String> {
+    /// Every step of a restore may be said again; none may be refused for good, but for pieces that go together. Of
+    /// those, how many were added.
+    fn restored(&mut self, reply: &Reply) -> Result<u64, String> {
+        if self.restore.pop_front_if(|step| step.is(2, "CHUNKS")).is_some() {
+            let next = if let Reply::Int(next) = reply { *next } else { 0 };
+            let seq = |step: &Args| str::from_utf8(step.get(5)).ok()?.parse::<i64>().ok();
+            let is_added =
+                |step: &mut Args| step.is(2, "CHUNK") && seq(step).is_some_and(|it| it < next);
+            return Ok(std::iter::from_fn(|| self.restore.pop_front_if(is_added)).count() as u64);
+        }
         match reply {
             Reply::Error(text) if text.starts_with("ERR restore") => return Err(text.clone()),
             Reply::Error(text) if !text.contains("exists already") => {}
             _ => _ = self.restore.pop_front(),
         }
-        Ok(())
+        Ok(0)
     }
 
     /// Takes the answer to a step of a backup; true if that has made a state.
@@ -187,12 +197,20 @@ impl Archivist {
 
 fn restore(state: Replay) -> VecDeque<Args> {
     let time = state.time().0;
-    let piece = |(seq, chunk): (usize, Vec<u8>)| {
-        let head = said(&format!("RESTORE CHUNK {COPY} 1 {seq} {time}"));
-        args(&head.iter().chain([&chunk[..]]).collect::<Vec<_>>())
+    let step = |name: &str, seq: usize, pieces: &[Vec<u8>]| {
+        let head = said(&format!("RESTORE {name} {COPY} 1 {seq} {time}"));
+        let parts = pieces.iter().flat_map(|piece| [&[][..], piece]).skip(1);
+        args(&head.iter().chain(parts).collect::<Vec<_>>())
     };
-    let mut all: VecDeque<Args> = state.chunks(PIECE).enumerate().map(piece).collect();
-    all.push_back(said(&format!("RESTORE WHOLE {COPY} 1 {}", all.len())));
+    let pieces: Vec<Vec<u8>> = state.chunks(PIECE).collect();
+    let mut all = VecDeque::new();
+    for seq in 0..pieces.len() {
+        if seq % STRIDE == 0 && seq + 1 < pieces.len() {
+            all.push_back(step("CHUNKS", seq, &pieces[seq..pieces.len().min(seq + STRIDE)]));
+        }
+        all.push_back(step("CHUNK", seq, &pieces[seq..=seq]));
+    }
+    all.push_back(said(&format!("RESTORE WHOLE {COPY} 1 {}", pieces.len())));
     all.push_back(said(&format!("RESTORE OPEN {COPY}")));
     all.push_front(said(&format!("RESTORE CREATE {COPY}")));
     all
@@ -230,7 +248,10 @@ impl Run<'_> {
     pub(crate) fn archived(&mut self, reply: &Reply) -> Result<(), String> {
         let it = &mut self.archivist;
         let rows = match reply {
-            _ if !it.restore.is_empty() => return it.restored(reply),
+            _ if !it.restore.is_empty() => {
+                self.counters.add("pieces restored together", it.restored(reply)?);
+                return Ok(());
+            }
             Reply::Error(text) => {
                 it.backup.take_if(|_| text.starts_with("ERR") || text.starts_with("GONE"));
                 self.counters

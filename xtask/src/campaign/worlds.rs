@@ -132,7 +132,11 @@ impl Worlds {
                 [&MEMBERS[..], &["segments vacated", "crashes amid vacating", "answered no space"]]
                     .concat()
             }
-            Worlds::Backups => [&MEMBERS[..], &["backups compared", "restores compared"]].concat(),
+            Worlds::Backups => [
+                &MEMBERS[..],
+                &["backups compared", "restores compared", "pieces restored together"],
+            ]
+            .concat(),
             Worlds::Stalls => [&MEMBERS[..], &["refused for stalled disks"]].concat(),
             Worlds::Sleepy => [&MEMBERS[..], &["pauses", "clogs"]].concat(),
             Worlds::Starved => {

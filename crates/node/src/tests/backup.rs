@@ -448,17 +448,18 @@ fn a_keyspace_is_restored_whole_or_not_seen() {
     restores(Planted::NONE).unwrap();
 }
 
+/// These commands of one chunk each as one.
+fn together(which: &[&Args]) -> Args {
+    let head = which[0].iter().take(7).map(|it| if it == b"CHUNK" { &b"CHUNKS"[..] } else { it });
+    let parts = which.iter().flat_map(|it| [&[][..]].into_iter().chain(it.iter().skip(7)));
+    head.chain(parts.skip(1)).collect()
+}
+
 #[test]
 fn several_chunks_are_added_in_one_command_as_far_as_they_follow() {
     let (taken, old) = source("account");
     let pieces = pieces(taken.at(taken.index).unwrap(), "account", 9);
     let (whole, pieces) = pieces.split_last().unwrap();
-    let together = |which: &[&Args]| -> Args {
-        let head =
-            which[0].iter().take(7).map(|it| if it == b"CHUNK" { &b"CHUNKS"[..] } else { it });
-        let parts = which.iter().flat_map(|it| [&[][..]].into_iter().chain(it.iter().skip(7)));
-        head.chain(parts.skip(1)).collect()
-    };
     let broken: Args = pieces[0].iter().take(7).chain([&b"nonsense"[..]]).collect();
     let all: Vec<&Args> = pieces.iter().collect();
     for n in 0..3 {
@@ -472,6 +473,30 @@ fn several_chunks_are_added_in_one_command_as_far_as_they_follow() {
         assert_eq!(trio.call(n, 2, whole.clone()), Reply::int(all.len()));
         assert_eq!(visible(&trio, 2), visible(&old, 2));
     }
+}
+
+#[test]
+fn several_chunks_are_one_command_in_the_slow_log() {
+    let (taken, _) = source("account");
+    let pieces = pieces(taken.at(taken.index).unwrap(), "account", 9);
+    let mut trio = Trio::with(256 << 10, roomy);
+    trio.run(0, 2, &["ATOLL RESTORE CREATE account", "CONFIG SET slowlog-log-slower-than 1000"]);
+    assert_eq!(trio.call(0, 2, together(&[&pieces[0], &pieces[1]])), Reply::int(2));
+    assert_eq!(trio.run(0, 2, &["SLOWLOG LEN"]), ":1");
+}
+
+#[test]
+fn several_chunks_are_not_taken_anew_when_their_keyspace_has_gone() {
+    let (taken, _) = source("account");
+    let pieces = pieces(taken.at(taken.index).unwrap(), "account", 9);
+    let mut trio = Trio::with(256 << 10, roomy);
+    trio.run(0, 2, &["ATOLL WITH DEADLINE 20000", "ATOLL RESTORE CREATE account"]);
+    trio.cut = Some(NodeId(1));
+    (0..3000).for_each(|_| trio.turn());
+    assert_eq!(trio.run(1, 2, &["KEYSPACE DROP account"]), "+OK");
+    trio.cut = None;
+    let said = trio.call(0, 2, together(&[&pieces[0], &pieces[1]]));
+    assert_eq!(said, Reply::err("UNKNOWN outcome: keyspaces have changed"));
 }
 
 #[test]

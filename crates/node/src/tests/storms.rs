@@ -249,13 +249,17 @@ fn a_leaders_last_word_is_heard_last() {
     let said = [
         raft::Message::Heartbeat { term: 1, commit: 0, round: 1 },
         raft::Message::Quiet { term: 1, index: 0 },
+        raft::Message::Commit { term: 1, commit: 0 },
+        raft::Message::ReadIndexReply { term: 1, ticket: 1, index: 0 },
     ];
-    let [beat, quiet] = said.map(|message| {
+    let [beat, quiet, commit, index] = said.map(|message| {
         let content = crate::Content::Raft { group: 1, from: NodeId(1), to: NodeId(2), message };
         let packet = Packet { cluster: 1, disk: 2, life: 3, vouched: Default::default(), content };
         crate::swamp::topic(&packet).unwrap()
     });
     assert_eq!(beat, quiet);
+    // The same holds of these, and each must arrive.
+    assert_eq!([commit, index], [protocol::Topic { refrain: None, ..quiet }; 2]);
 }
 
 /// One after the other, they outlasted the request.

@@ -3,7 +3,7 @@
 //! miss what was committed before it was asked, wherever it is answered; and a healed world commits at every member,
 //! and goes quiet.
 
-use super::world::another;
+use super::world::members::another;
 use crate::{Config, Drift, Entry, Kind, Mark, Message, Output, Raft, Request};
 use alloc::boxed::Box;
 use protocol::{Mutant, NodeId, NodeSet, Planted, Prng, Protocol};

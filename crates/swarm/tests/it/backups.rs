@@ -6,7 +6,11 @@ use swarm::{Options, run_seed};
 
 #[test]
 fn backups_amid_faults_are_what_replicas_were() {
-    hold(0..30, &["backups compared", "restores compared"], Options::backups);
+    hold(
+        0..30,
+        &["backups compared", "restores compared", "pieces restored together"],
+        Options::backups,
+    );
 }
 
 #[test]
