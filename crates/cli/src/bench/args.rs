@@ -10,8 +10,19 @@ use std::path::PathBuf;
 const MOST_SECONDS: u64 = 365 * 24 * 60 * 60;
 
 /// What a history has no use for. Each of its arguments names them: clap waives `requires` beside a conflict.
-const OF_LOAD: [&str; 9] =
-    ["workload", "keys_by", "value", "load", "rate", "requests", "json", "pipeline", "keyspaces"];
+const OF_LOAD: [&str; 11] = [
+    "workload",
+    "keys_by",
+    "value",
+    "load",
+    "rate",
+    "requests",
+    "json",
+    "pipeline",
+    "keyspaces",
+    "threads",
+    "warm_up",
+];
 
 /// `atoll bench`
 #[derive(Debug, clap::Args)]
@@ -22,7 +33,7 @@ pub(crate) struct Bench {
     #[command(flatten)]
     pub(crate) login: Login,
     /// How many nodes the cluster of its own has
-    #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..=7))]
+    #[arg(long, default_value_t = 3, conflicts_with = "addr", value_parser = value_parser!(u16).range(1..=7))]
     pub(crate) nodes: u16,
     /// What `default` promises there, such as "READS lease DRIFT=500ppm" [default: the standard contract]
     #[arg(long, value_name = "CLAUSES", conflicts_with = "addr")]

@@ -107,7 +107,10 @@ fn measured(plan: &Plan, names: &[String]) -> Result<Run, Failure> {
     progress.end();
     let run = Run::of(plan, &counted, began, loaded);
     if run.succeeded() + run.errors().sum() == 0 {
-        return Err(format!("nothing was answered; is a server at {}?", names.join(", ")));
+        return Err(format!(
+            "nothing was answered after the warm-up; is there still a server at {}?",
+            names.join(", ")
+        ));
     }
     Ok(run)
 }

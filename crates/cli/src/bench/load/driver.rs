@@ -15,7 +15,7 @@ pub(crate) struct Rules {
     pub(crate) warm: u64,
     /// No operation starts at or after this.
     pub(crate) end: u64,
-    /// How many operations start after that; `u64::MAX` for as many as there is time for.
+    /// How many operations are counted; `u64::MAX` for as many as there is time for.
     pub(crate) requests: u64,
     /// Commands under way per connection.
     pub(crate) pipeline: usize,
@@ -62,6 +62,7 @@ pub(crate) struct Driver {
     dirty: Vec<usize>,
     under_way: usize,
     pub(crate) tally: Tally,
+    /// Operations that are counted, or may yet be.
     started: u64,
     /// When a lane was last seen up.
     connected: u64,
@@ -133,13 +134,16 @@ impl Driver {
                 break;
             }
             let Some(intended) = self.pace.take(now, self.rules.end) else { break };
-            self.started += u64::from(intended >= self.rules.warm);
+            self.started += 1;
             let op = self.source.draw();
             self.under_way += 1;
             self.ask(at, Waiting { op, intended, sent: now, asked: now, read: None });
             self.free.rotate_left(1);
         }
-        if let Pace::Open(schedule) = &self.pace {
+        if let Pace::Open(schedule) = &mut self.pace {
+            if self.started < self.rules.requests {
+                schedule.give_up(now, self.rules.end); // Also while no lane is free.
+            }
             let new = schedule.dropped - self.dropped.0;
             self.dropped.0 = schedule.dropped;
             if new > 0 && now >= self.rules.warm {
@@ -217,7 +221,10 @@ impl Driver {
     fn finish(&mut self, waiting: &Waiting, answer: Answer, text: Option<&str>, now: u64) {
         self.source.over(&waiting.op);
         // Also what was begun in the warm-up: a stall that begins there would else show nowhere.
-        let Some(at) = now.checked_sub(self.rules.warm) else { return };
+        let Some(at) = now.checked_sub(self.rules.warm) else {
+            self.started -= 1;
+            return;
+        };
         if let (Err(error), Some(text)) = (answer, text) {
             self.tally.text(error, text);
         }

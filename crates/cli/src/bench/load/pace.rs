@@ -44,8 +44,8 @@ impl Schedule {
         due.unwrap_or(u64::MAX).saturating_sub(self.next).div_ceil(self.threads)
     }
 
-    /// The intended start of the oldest arrival that is due by `now` and before `end`.
-    fn take(&mut self, now: u64, end: u64) -> Option<u64> {
+    /// Drops the arrivals before `end` that have waited too long.
+    pub(crate) fn give_up(&mut self, now: u64, end: u64) {
         let oldest = now.saturating_sub(self.bound);
         while self.next() < oldest.min(end) {
             // As many as lie before the bound, at once: a pause of hours is no loop of hours.
@@ -55,6 +55,11 @@ impl Schedule {
             self.dropped += steps;
             self.next += steps * self.threads;
         }
+    }
+
+    /// The intended start of the oldest arrival that is due by `now` and before `end`.
+    fn take(&mut self, now: u64, end: u64) -> Option<u64> {
+        self.give_up(now, end);
         let start = self.next();
         if start > now || start >= end {
             return None;

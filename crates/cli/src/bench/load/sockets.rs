@@ -5,6 +5,7 @@ use crate::Failure;
 use rustix::buffer::spare_capacity;
 use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
+use rustix::time::{self, Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{ErrorKind, Read, Write};
 use std::net::SocketAddr;
@@ -13,9 +14,9 @@ use std::time::{Duration, Instant};
 
 /// A lane whose connection failed tries the next address after this long.
 const RETRY: Duration = Duration::from_millis(20);
-/// The loop looks up at least so often.
-const GLANCE: Duration = Duration::from_millis(100);
 const BUFFER: usize = 256 << 10;
+/// What epoll calls the timer: no lane has this number.
+const TIMER: u64 = u64::MAX;
 
 /// The connection of one lane.
 #[derive(Debug)]
@@ -31,6 +32,8 @@ enum Link {
 #[derive(Debug)]
 pub(crate) struct Sockets<'a> {
     epoll: OwnedFd,
+    /// Rings when an arrival is due. Epoll waits for whole milliseconds, and half of one would count as latency.
+    timer: OwnedFd,
     addresses: &'a [SocketAddr],
     links: Vec<Link>,
     /// Which address each lane tries or has.
@@ -46,6 +49,10 @@ fn nanos(span: Duration) -> u64 {
     u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)
 }
 
+fn timespec(nanos: u64) -> Timespec {
+    Timespec::try_from(Duration::from_nanos(nanos)).expect("584 years at most")
+}
+
 impl<'a> Sockets<'a> {
     /// `first` is the number of this thread's first lane over all threads: lanes spread over the addresses.
     pub(crate) fn new(
@@ -56,8 +63,13 @@ impl<'a> Sockets<'a> {
         origin: Instant,
     ) -> Result<Sockets<'a>, Failure> {
         let epoll = epoll::create(CreateFlags::CLOEXEC).map_err(|e| format!("epoll: {e}"))?;
+        let timer = time::timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)
+            .map_err(|e| format!("timer: {e}"))?;
+        epoll::add(&epoll, &timer, EventData::new_u64(TIMER), EventFlags::IN | EventFlags::ET)
+            .map_err(|e| format!("epoll: {e}"))?;
         Ok(Sockets {
             epoll,
+            timer,
             addresses,
             links: (0..lanes).map(|_| Link::Down(0)).collect(),
             turn: (first..first + lanes).collect(),
@@ -79,7 +91,7 @@ impl<'a> Sockets<'a> {
         mut each: impl FnMut(&mut Driver),
     ) -> Result<(), Failure> {
         let mut events: Vec<Event> = Vec::with_capacity(1024);
-        let mut look = 0;
+        let (mut look, mut rings) = (0, None);
         loop {
             let now = self.now();
             if now >= look {
@@ -95,22 +107,30 @@ impl<'a> Sockets<'a> {
             }
             each(driver);
             // As of the last filling: what has become due since is not slept over.
-            let until = driver.wake(now).unwrap_or(u64::MAX).min(look);
+            let due = driver.wake(now);
             let now = self.now();
             if driver.is_over(now) {
                 return Ok(());
             }
-            let pause = Duration::from_nanos(until.saturating_sub(now)).min(GLANCE);
-            let pause = Timespec { tv_sec: 0, tv_nsec: i64::from(pause.subsec_nanos()) };
+            if let Some(due) = due.filter(|due| *due > now && rings.replace(*due) != Some(*due)) {
+                self.ring_in(due - now)?;
+            }
+            let pause = timespec(due.unwrap_or(u64::MAX).min(look).saturating_sub(now));
             match epoll::wait(&self.epoll, spare_capacity(&mut events), Some(&pause)) {
                 Ok(_) | Err(rustix::io::Errno::INTR) => {}
                 Err(error) => return Err(format!("epoll: {error}")),
             }
-            for event in events.drain(..) {
+            for event in events.drain(..).filter(|event| event.data.u64() != TIMER) {
                 let Ok(at) = usize::try_from(event.data.u64()) else { continue };
                 self.happened(driver, at, event.flags)?;
             }
         }
+    }
+
+    fn ring_in(&self, nanos: u64) -> Result<(), Failure> {
+        let once = Itimerspec { it_interval: timespec(0), it_value: timespec(nanos) };
+        let set = time::timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once);
+        set.map(|_| ()).map_err(|e| format!("timer: {e}"))
     }
 
     /// Connects what is down, and gives up what waits too long.

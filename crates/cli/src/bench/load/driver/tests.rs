@@ -183,8 +183,12 @@ fn a_warm_up_counts_nothing_and_requests_end_the_run() {
         now += 4 * MS;
         driver.received(0, b"$-1\r\n", now).unwrap();
     }
-    assert_eq!(driver.tally.kinds[&Kind::Get].latency.len(), 4, "and the one from 8 to 12");
-    assert_eq!(now, 24 * MS, "started at 12, 16 and 20");
+    assert_eq!(
+        driver.tally.kinds[&Kind::Get].latency.len(),
+        3,
+        "the one from 8 to 12 is among them"
+    );
+    assert_eq!(now, 20 * MS, "started at 8, 12 and 16");
 }
 
 #[test]
@@ -300,4 +304,12 @@ fn trouble_that_is_over_within_the_warm_up_is_not_told() {
     driver.fill(50 * MS);
     driver.down(0, 60 * MS, "gone");
     assert_eq!((driver.lateness().longest, driver.lost), (0, 0));
+}
+
+#[test]
+fn arrivals_are_given_up_while_no_lane_is_free() {
+    let open = Pace::Open(Schedule::new(100, 0, 1, 1_000 * MS));
+    let mut driver = Driver::new(rules(5_000 * MS), source("get=1", 10), open, 1);
+    driver.fill(5_000 * MS);
+    assert_eq!(driver.lateness(), Lateness { longest: 0, dropped: 400, left: 100 });
 }
