@@ -17,7 +17,7 @@ mod verify;
 
 use crate::client::{Client, Fields};
 use crate::login::Login;
-use crate::whole::{fill_folder, make_folder, named, sync_folder};
+use crate::whole::{fill_folder, named, sync_folder};
 use crate::{Failure, out};
 use chunks::{Kind, Written};
 use common::Common;
@@ -110,18 +110,17 @@ fn all(
 ) -> Result<(), Failure> {
     let (mut taken, mut missing) = (Vec::new(), Vec::new());
     let mut earlier = Vec::new();
-    for part in parts(dir).unwrap_or_default() {
-        // What cannot be read fails by itself, below.
-        if let Ok(held) = Manifest::read(&part) {
-            origin.may_add_to(&part, &held)?;
-            earlier.push(held.whose().to_owned());
-            let is_at = |dir: &Path| parts::belongs((&part, &held), held.whose(), dir);
-            match is_at(&dir.join(held.whose())) {
-                Err(why) if is_at(dir).is_ok() => return Err(why), // The whole folder is that keyspace's.
-                stray => missing.extend(stray.err()),
-            }
+    // What cannot be read fails by itself, below.
+    for (part, held) in parts::readable(dir) {
+        origin.may_add_to(&part, &held)?;
+        earlier.push(held.whose().to_owned());
+        let is_at = |dir: &Path| parts::belongs((&part, &held), held.whose(), dir);
+        match is_at(&dir.join(held.whose())) {
+            Err(why) if is_at(dir).is_ok() => return Err(why), // The whole folder is that keyspace's.
+            stray => missing.extend(stray.err()),
         }
     }
+    unfinished::begin(dir)?;
     for name in names {
         // A connection of its own frees what a failure has left frozen.
         let (client, dir) = (Client::connect(&args.addr, &args.login), dir.join(name));
@@ -129,13 +128,6 @@ fn all(
             Ok(()) => taken.push(name.clone()),
             Err(why) => missing.push(format!("keyspace {name} is not backed up: {why}")),
         }
-    }
-    if args.keys_only && dir.join(common::NAME).exists() {
-        let path = dir.join(common::NAME);
-        out::line(format_args!(
-            "{}: OF AN EARLIER RUN; a restore brings its users back",
-            path.display()
-        ));
     }
     // A node that is cut off may know older users than the folder has.
     let may_write = !taken.is_empty() && (doubt.is_none() || !dir.join(common::NAME).exists());
@@ -145,13 +137,8 @@ fn all(
     // One that has failed this time must not pass for dropped.
     let there =
         names.iter().filter(|it| taken.contains(it) || earlier.contains(it)).cloned().collect();
-    if !args.keys_only && may_write {
-        let client = Client::connect(&args.addr, &args.login);
-        if let Err(why) = client.and_then(|mut it| Common::of(&mut it)?.beside(there).write(dir)) {
-            missing.push(format!(
-                "users and functions are not backed up: {why}; --keys-only does without"
-            ));
-        }
+    if may_write {
+        missing.extend(common(args, dir).and_then(|it| it.beside(there).write(dir)).err());
     }
     let failed = names.iter().filter(|it| !taken.contains(it)).cloned().collect();
     missing.extend(Common::note_failed(dir, failed).err());
@@ -163,6 +150,25 @@ fn all(
         }
     }
     if missing.is_empty() { Ok(()) } else { Err(missing.join("\n")) }
+}
+
+/// What `_CLUSTER` is to hold. Without users and functions it still says which keyspaces there were.
+fn common(args: &Backup, dir: &Path) -> Result<Common, Failure> {
+    if !args.keys_only {
+        let client = Client::connect(&args.addr, &args.login);
+        return client.and_then(|mut it| Common::of(&mut it)).map_err(|why| {
+            format!("users and functions are not backed up: {why}; --keys-only does without")
+        });
+    }
+    let Some(earlier) = Common::read(dir)?.filter(|it| !it.is_bare()) else {
+        return Common::new(std::iter::empty(), []);
+    };
+    let path = dir.join(common::NAME);
+    out::line(format_args!(
+        "{}: OF AN EARLIER RUN; a restore brings its users back",
+        path.display()
+    ));
+    Ok(earlier)
 }
 
 /// A keyspace; each of several partitions into a folder of its own, since each has a log of its own.
@@ -214,7 +220,7 @@ fn whole(client: &mut Client, keyspace: &str, dir: &Path, apart: bool) -> Result
 /// folder.
 fn hold_folder(dir: &Path, is_of_several: bool) -> Result<Option<std::fs::File>, Failure> {
     if is_of_several {
-        make_folder(dir)?;
+        unfinished::begin(dir)?;
     }
     let folder = std::fs::File::open(dir).ok();
     if let Some(Err(TryLockError::WouldBlock)) = folder.as_ref().map(std::fs::File::try_lock) {

@@ -74,7 +74,7 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     // One that was dropped comes last: keys with its prefix may have been written since, and are in `default`.
     let last_run = Common::read(&args.dir).ok().flatten();
     last_run.iter().for_each(Common::tell_failed);
-    unfinished::tell(&args.dir);
+    unfinished::tell(&args.dir, &all);
     let is_old = |parts: &&Vec<Part>| {
         last_run.as_ref().is_some_and(|it| it.has_left_out(parts[0].1.whose()))
     };
@@ -86,8 +86,10 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
     });
     let mut failed: Vec<Failure> = failed.collect();
     if let Some(common) = common {
-        let client = Client::connect(&args.addr, &args.login);
-        failed.extend(client.and_then(|mut it| common.restore(&mut it)).err());
+        if !common.is_bare() {
+            let client = Client::connect(&args.addr, &args.login);
+            failed.extend(client.and_then(|mut it| common.restore(&mut it)).err());
+        }
         failed.extend(common.misses_none(&all).err());
     }
     if failed.is_empty() { Ok(()) } else { Err(failed.join("\n")) }

@@ -7,6 +7,8 @@ use std::path::Path;
 
 /// Begins the name of a folder that is not whole yet.
 const PARTIAL: &str = ".atoll-backup-";
+/// The file that says so of a folder which is filled in its place. No keyspace can have this name.
+pub(crate) const UNFINISHED: &str = "_UNFINISHED";
 
 /// Writes `bytes` to `path`, whose folder is made if need be. What is there already is replaced at once and as a
 /// whole; the file may be read by whom the umask says, as any file that a program writes. What is no file
@@ -70,7 +72,9 @@ pub(crate) fn fill_folder<T>(
 pub(crate) fn names_in(dir: &Path) -> std::io::Result<Vec<OsString>> {
     let names = std::fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name()));
     let mut names = names.collect::<std::io::Result<Vec<_>>>()?;
-    names.retain(|name| !name.to_string_lossy().starts_with(PARTIAL) && name != "lost+found");
+    let is_left =
+        |name: &OsString| name.to_string_lossy().starts_with(PARTIAL) || name == UNFINISHED;
+    names.retain(|name| !is_left(name) && name != "lost+found");
     Ok(names)
 }
 

@@ -69,6 +69,11 @@ impl Common {
         Common::new(users.iter().map(text), libraries.collect::<Result<Vec<_>, Failure>>()?)
     }
 
+    /// Whether it only names keyspaces.
+    pub(crate) fn is_bare(&self) -> bool {
+        self.users.is_empty() && self.libraries.is_empty()
+    }
+
     pub(super) fn beside(self, keyspaces: Vec<String>) -> Common {
         Common { keyspaces, ..self }
     }

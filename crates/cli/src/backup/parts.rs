@@ -78,6 +78,16 @@ pub(super) fn within(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(paths.iter().map(|dir| within(dir)).collect::<Result<Vec<_>, _>>()?.concat())
 }
 
+/// Those backups in `dir` that can be read, whatever else is there.
+pub(super) fn readable(dir: &Path) -> Vec<Part> {
+    if let Ok(manifest) = Manifest::read(dir) {
+        return vec![(dir.to_owned(), manifest)];
+    }
+    let mut names = crate::whole::names_in(dir).unwrap_or_default();
+    names.sort();
+    names.iter().flat_map(|name| readable(&dir.join(name))).collect()
+}
+
 /// Refuses a backup that no run for `keyspace` into `dir` would add to: a restore might take it instead of the newer.
 pub(super) fn belongs(
     (part, held): (&Path, &Manifest),

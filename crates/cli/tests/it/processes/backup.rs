@@ -472,20 +472,24 @@ fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
     assert!(!done && said.contains("another disk"), "{said}");
 }
 
-/// Stands before a node for one connection, and answers the second request for entries as if they had just been cut.
-fn cutting(node: SocketAddr) -> SocketAddr {
+/// Stands before a node for one connection, and itself gives `answer` to the `nth` request that has this `word`.
+fn meddling(
+    node: SocketAddr,
+    (nth, word): (u32, &'static str),
+    answer: &'static str,
+) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("bound");
     std::thread::spawn(move || -> std::io::Result<()> {
         let (mut client, mut node) = (listener.accept()?.0, TcpStream::connect(node)?);
         let (mut from, mut to) = (node.try_clone()?, client.try_clone()?);
         std::thread::spawn(move || std::io::copy(&mut from, &mut to));
-        let (mut request, mut logs) = ([0; 4096], 0);
+        let (mut request, mut seen) = ([0; 4096], 0);
         while let len @ 1.. = client.read(&mut request)? {
-            let is_log = String::from_utf8_lossy(&request[..len]).contains("\nLOG\r");
-            logs += u32::from(is_log);
-            match is_log && logs == 2 {
-                true => client.write_all(b"-GONE it was cut\r\n")?,
+            let is_one = String::from_utf8_lossy(&request[..len]).contains(&format!("\n{word}\r"));
+            seen += u32::from(is_one);
+            match is_one && seen == nth {
+                true => client.write_all(format!("{answer}\r\n").as_bytes())?,
                 false => node.write_all(&request[..len])?,
             }
         }
@@ -503,7 +507,7 @@ fn a_log_that_is_cut_while_it_is_read_is_replaced_by_a_full_state() {
     assert_eq!(client.text("SET account:0 old"), "OK");
     assert!(backup(&cluster, 1, &dir).0);
     fill(&mut client);
-    let addr = cutting(cluster.client_address(1)).to_string();
+    let addr = meddling(cluster.client_address(1), (2, "LOG"), "-GONE it was cut").to_string();
     let path = dir.to_str().expect("a path");
     let (done, said) = atoll(&["backup", "--addr", &addr, "--keyspace", "account", path]);
     assert!(done && said.contains("GONE it was cut; taking a full state"), "{said}");
@@ -668,4 +672,49 @@ fn what_earlier_runs_have_left_in_a_folder_never_passes_for_the_last() {
     while new.client(1).text("KEYSPACE SHOW b").contains(" -> ") {}
     fails(restore(&new, 1, &dir, &[]), "keyspace account, of an earlier run, is not restored");
     assert_eq!(new.client(1).text("GET account:1"), "new");
+}
+
+#[test]
+fn a_first_run_that_finds_no_moment_does_not_pass_for_one_that_sought_none() {
+    let ((_guard, dir), old, new) = (folder(), Cluster::start(""), Cluster::start(""));
+    does(&old, &["KEYSPACE CREATE account PARTITIONS 2", "SET account:1 x"]);
+    let addr = meddling(old.client_address(1), (1, "HOLD"), "-ERR no").to_string();
+    let path = dir.to_str().expect("a path");
+    fails(atoll(&["backup", "--addr", &addr, "--keyspace", "account", path]), "not of one moment");
+    for (done, said) in [atoll(&["backup", "verify", path]), restore(&new, 1, &dir, &[])] {
+        assert!(done && said.contains("NOT OF ONE MOMENT"), "{said}");
+    }
+    assert!(backup(&old, 1, &dir).0);
+    assert!(!atoll(&["backup", "verify", path]).1.contains("WARNING"));
+}
+
+#[test]
+fn a_folder_of_all_keyspaces_says_what_became_of_each_run() {
+    let ((_guard, dir), old, new) = (folder(), Cluster::start(""), Cluster::start(""));
+    let path = dir.to_str().expect("a path");
+    let all = |addr: SocketAddr| {
+        atoll(&["backup", "--addr", &addr.to_string(), "--all", "--keys-only", path])
+    };
+    let warns = || {
+        let one = dir.join("default");
+        atoll(&["backup", "verify", one.to_str().expect("a path")])
+            .1
+            .contains("last run has failed")
+    };
+    // A first run that fails for one keyspace; and the folder of another is read.
+    let quorums = "KEYSPACE CREATE q REPLICATION quorum N=3 R=2 W=2 CONSISTENCY eventual";
+    does(&old, &[quorums, "KEYSPACE CREATE cart", "KEYSPACE CREATE orders", "SET cart:1 old"]);
+    assert!(!all(old.client_address(1)).0 && warns());
+    does(&old, &["KEYSPACE DROP q", "KEYSPACE DROP cart", "SET cart:2 new"]);
+    assert!(all(old.client_address(1)).0 && !warns());
+
+    // Also without users it is known which was dropped.
+    fails(restore(&new, 1, &dir, &[]), "keyspace cart, of an earlier run, is not restored");
+    assert_eq!(new.client(1).text("GET cart:2"), "new");
+
+    // One that is damaged does not open the folder to another cluster.
+    std::fs::remove_file(dir.join("orders/MANIFEST")).expect("there");
+    does(&new, &["KEYSPACE CREATE fresh"]);
+    fails(all(new.client_address(1)), "founded anew");
+    assert!(!dir.join("fresh").exists());
 }
