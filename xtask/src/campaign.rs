@@ -17,7 +17,7 @@ use stdx::Planted;
 use swarm::{Options, Report, quorums, run_seed};
 use worlds::Worlds;
 
-/// Lines of its story that a failing seed prints.
+/// Lines of its story that a seed prints, unless `--lines` says otherwise.
 const STORY: usize = 400;
 
 #[derive(Default)]
@@ -29,6 +29,7 @@ struct Arguments {
     worlds: Worlds,
     worker: Option<(u64, u64, u64)>,
     seed: Option<u64>,
+    lines: Option<usize>,
     /// No seed is begun after so long.
     minutes: Option<u64>,
 }
@@ -42,7 +43,10 @@ pub(crate) fn run(context: &Context) -> Outcome {
     if let Some(seed) = arguments.seed {
         return match arguments.worlds {
             Worlds::Quorums => replay_quorums(seed),
-            worlds => replay(seed, worlds.options(seed)),
+            worlds => replay(
+                seed,
+                Options { story: arguments.lines.unwrap_or(STORY), ..worlds.options(seed) },
+            ),
         };
     }
     let commit = output(&context.root, "git", &["rev-parse", "--short", "HEAD"])?;
@@ -112,6 +116,7 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
             "--mutants" => arguments.mutants = true,
             "--contracts" => arguments.contracts = true,
             "--seed" => arguments.seed = Some(number(&value()?)?),
+            "--lines" => arguments.lines = usize::try_from(number(&value()?)?).ok(),
             "--minutes" => arguments.minutes = Some(number(&value()?)?),
             "--worker" => {
                 let text = value()?;
@@ -124,7 +129,7 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
                     "no argument `{other}`; known: --seeds FROM..TO, --jobs N, --minutes N, --mutants, \
                      --quorums, --contracts, --members, --witnesses, --large, --rebuilds, --rot, --misreads, \
                      --backups, --narrow, --stalls, --sleepy, --starved, --hasty, --queues, --cramped, --crossed, \
-                     --seed N"
+                     --seed N [--lines N]"
                 ))?;
             }
         }
@@ -140,7 +145,7 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
 
 /// One seed with its story.
 fn replay(seed: u64, options: Options) -> Outcome {
-    let report = run_seed(seed, Options { story: STORY, ..options });
+    let report = run_seed(seed, options);
     report.lines().for_each(|line| println!("{line}"));
     println!("seed {seed}: {:?}, {:?}: {}", report.profile, report.workload, report.verdict);
     if report.verdict.is_ok() { Ok(()) } else { Err("the seed fails".into()) }

@@ -68,7 +68,9 @@ pub(crate) fn planned(client: &mut Client, words: &[&str]) -> Result<(), Failure
         let fields = Fields::of(keyspace);
         let [name, from, to] = ["keyspace", "from", "to"].map(|name| fields.text(name));
         let (name, from, to) = (name?, from?, to?);
+        let fetches = to.split(' ').any(|node| from.split(' ').all(|it| it != node));
         let bytes = match fields.number("bytes") {
+            _ if !fetches => None,
             Ok(bytes) => Some(bytes),
             Err(_) => held(client, &name, &from, &to),
         };

@@ -79,7 +79,9 @@ impl Seed {
                     }
                     _ => return Err(format!("{address} answers what this version cannot read")),
                 },
-                Ok(Reply::Error(text)) if text.ends_with("an address of its own") => {
+                Ok(Reply::Error(text))
+                    if text.ends_with("an address of its own") && replaces.is_none() =>
+                {
                     return Err(format!(
                         "{text}, or that node's place with --replace and its number"
                     ));

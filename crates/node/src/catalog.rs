@@ -220,6 +220,24 @@ impl Catalog {
         }
     }
 
+    /// The same of a change that names only a keyspace. Its gateway may have given up on it long ago: it must not drop
+    /// a later keyspace of that name, nor open a later restore.
+    pub(crate) fn has_outlived(
+        &self,
+        change: &Change,
+        proposal: &crate::proposal::Proposal,
+    ) -> bool {
+        let known = proposal.body.epoch;
+        let has = match change {
+            Change::Drop { name } | Change::DropWithout { name, .. } => {
+                self.get(name).is_some_and(|it| it.epoch > known) && !self.is_dropping(name)
+            }
+            Change::Open { name } => self.is_sealed(name) && self.epoch > known,
+            _ => false,
+        };
+        has && proposal.edition >= stdx::Edition::Fifteenth
+    }
+
     fn activate(&mut self, name: &str, epoch: u64) -> Changed {
         let dropping = self.is_dropping(name);
         if let Some(keyspace) = self.keyspaces.get_mut(name)

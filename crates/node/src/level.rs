@@ -55,6 +55,7 @@
 //! | 34 | copies of a state come with its sum; a leader is told of an entry that comes broken |
 //! | 35 | a node says that it cannot keep up; a move that meets a drop says so |
 //! | 36 | a node notes and says an election timeout that is longer than usual |
+//! | 37 | entries of the fifteenth edition |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -69,7 +70,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 36;
+pub const LEVEL: u16 = 37;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -87,7 +88,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         30 => Edition::Eleventh,
         31 => Edition::Twelfth,
         32 => Edition::Thirteenth,
-        _ => Edition::Fourteenth,
+        33..=36 => Edition::Fourteenth,
+        _ => Edition::Fifteenth,
     }
 }
 

@@ -274,7 +274,7 @@ impl Machine {
                 Outcome::Done(vec![Reply::ok()])
             }
             (State::Catalog(catalog), Operation::Catalog(change))
-                if catalog.has_overtaken(change) =>
+                if catalog.has_overtaken(change) || catalog.has_outlived(change, proposal) =>
             {
                 Outcome::Stale(catalog.epoch)
             }

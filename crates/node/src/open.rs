@@ -93,7 +93,8 @@ impl fmt::Display for OpenError {
                 f,
                 "node {by} has heard promises of this node that its log does not hold: the folder was put back from a \
                  copy, or lost its end or its disk. It has forgotten votes and acknowledgements and cannot serve: put \
-                 the right folder in its place, or replace the node under a new id"
+                 the right folder in its place, or replace the node under a new id. If it has served so, writes may be \
+                 lost: first keep a copy of every node's folder"
             ),
         }
     }

@@ -45,6 +45,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Twelfth => 0x4a,
         Edition::Thirteenth => 0x4b,
         Edition::Fourteenth => 0x4c,
+        Edition::Fifteenth => 0x4d,
     }
 }
 

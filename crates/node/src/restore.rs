@@ -14,14 +14,14 @@
 use crate::machine::{CLOSED, Keys, LIFTED};
 use crate::proposal::Outcome;
 use data::Part;
-use stdx::{Bytes, Mutant, Planted, WallClock};
+use stdx::{Bytes, Edition, Mutant, Planted, WallClock};
 use wire::resp::Reply;
 use wire::{wire_enum, wire_struct};
 
 /// A piece of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Load {
-    /// Keys. The first one makes the keyspace refuse commands.
+    /// Keys. The first one makes the keyspace refuse commands, unless it has none.
     Chunk {
         /// Names the backup and the position in it: pieces of two are never mixed.
         backup: u64,
@@ -143,10 +143,10 @@ impl Keys {
         (backup, seq): (u64, u64),
         (fences, bytes): (&[(String, u64)], &Bytes),
     ) -> Result<bool, Reply> {
-        if !self.turn(backup, seq)? {
+        let checked = fences.iter().find(|(name, _)| name == CLOSED).map(|(_, epoch)| *epoch);
+        if !self.turn(backup, seq, checked)? {
             return Ok(false);
         }
-        let checked = fences.iter().find(|(name, _)| name == CLOSED).map(|(_, epoch)| *epoch);
         if checked.is_some() && self.loading.is_some_and(|it| !it.whole) {
             // What another backup had brought is gone, even if this chunk is refused. Older releases forget that.
             self.loading = Some(Loading { backup, next: seq, whole: false });
@@ -155,6 +155,11 @@ impl Keys {
         let parts: Vec<Part> = read.map_err(|error| unreadable(seq, error))?;
         fences.iter().for_each(|(name, epoch)| self.fence(name, *epoch));
         self.admit(&parts, checked.unwrap_or(0))?;
+        // A chunk without keys is all of its backup. Were WHOLE awaited, a late copy would close a served partition.
+        if seq == 0 && parts.is_empty() && self.db.edition() >= Edition::Fifteenth {
+            self.loading = Some(Loading { backup, next: 1, whole: true });
+            return Ok(true);
+        }
         self.add(index, (backup, seq), parts).map(|()| true)
     }
 
@@ -166,9 +171,14 @@ impl Keys {
     }
 
     /// Whether this chunk is the next to be added; false if it was added before.
-    fn turn(&mut self, backup: u64, seq: u64) -> Result<bool, Reply> {
+    fn turn(&mut self, backup: u64, seq: u64, checked: Option<u64>) -> Result<bool, Reply> {
+        // What was emptied may be filled from the same backup again; but the keyspace is sealed anew for that. Else
+        // this was said twice, and nobody may be left to end what it would begin.
+        let is_late = self.db.edition() >= Edition::Fifteenth
+            && checked.is_some_and(|epoch| self.fences.later(0, CLOSED) >= Some(epoch));
+        let may_begin = |it: Loading| it.whole && self.db.is_empty() && !is_late;
         match self.loading {
-            Some(loading) if loading.backup == backup && !(loading.whole && self.db.is_empty()) => {
+            Some(loading) if loading.backup == backup && !may_begin(loading) => {
                 if seq > loading.next || (loading.whole && seq == loading.next) {
                     return Err(refused(format_args!("chunk {seq}, expected {}", loading.next)));
                 }

@@ -35,6 +35,7 @@ mod hostile;
 mod hostile_again;
 mod language;
 mod large;
+mod late;
 mod leaders;
 mod leaving;
 mod leftovers;

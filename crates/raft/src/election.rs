@@ -167,12 +167,14 @@ impl Raft {
         let is_new = self.ceded.is_none_or(|(before, _)| before < term)
             || self.config.planted.is(Mutant::AlwaysCede);
         let stands = matches!(self.role, Role::PreCandidate { .. }) && is_new;
-        let is_serious = self.configuration().votes(rival) && !self.is_witness(rival);
-        // Nobody stands back for a witness, so that one loses every tie.
-        let defers = self.is_a_witness() && !self.config.planted.is(Mutant::WitnessNeverCedes);
+        // Only a witness stands back for a witness, and it loses every tie with a full replica.
+        let (planted, is_full) = (self.config.planted, !self.is_witness(rival));
+        let is_alike = self.is_a_witness() && !planted.is(Mutant::WitnessesSplit);
+        let is_serious = self.configuration().votes(rival) && (is_full || is_alike);
+        let defers = self.is_a_witness() && is_full && !planted.is(Mutant::WitnessNeverCedes);
         let own = (!defers).then_some(self.config.id);
         let is_ahead = (term, last, Some(rival)) > (self.term + 1, self.log.last(), own);
-        stands && is_serious && is_ahead && !self.config.planted.is(Mutant::NeverCede)
+        stands && is_serious && is_ahead && !planted.is(Mutant::NeverCede)
     }
 
     pub(crate) fn on_pre_vote_reply(

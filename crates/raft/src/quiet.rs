@@ -320,7 +320,9 @@ impl Raft {
             done && caught_up && content && self.reached(&self.attending())
         };
         let idle = self.commit == last && self.is_settled() && self.is_idle(now);
-        idle && self.leads().is_some_and(settled)
+        // Only at its deadlines does a stand-in look for an heir, or step down.
+        let serves = !self.is_stand_in() || self.config.planted.is(Mutant::StandInRests);
+        idle && serves && self.leads().is_some_and(settled)
     }
 
     /// The leader is quiet once all its followers are, or are absent.

@@ -31,6 +31,8 @@ fn a_planted_bug_changes_the_story() {
         (Mutant::NeverCede, include_str!("../testdata/crossed_pre_votes.txt")),
         (Mutant::AlwaysCede, include_str!("../testdata/crossed_pre_votes.txt")),
         (Mutant::WitnessNeverCedes, include_str!("../testdata/witness_cedes.txt")),
+        (Mutant::WitnessesSplit, include_str!("../testdata/witness_rivals.txt")),
+        (Mutant::StandInRests, include_str!("../testdata/witness_restless.txt")),
         (Mutant::GapStartsOver, include_str!("../testdata/snapshot_window.txt")),
         (Mutant::PeerUpUnheard, include_str!("../testdata/absent.txt")),
         (Mutant::RestThroughLostRound, include_str!("../testdata/crowded_reads.txt")),

@@ -52,7 +52,7 @@ impl Raft {
     }
 
     /// Whether this replica leads only to give its log away.
-    fn is_stand_in(&self) -> bool {
+    pub(crate) fn is_stand_in(&self) -> bool {
         self.is_a_witness() || self.config.unfit
     }
 

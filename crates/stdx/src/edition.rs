@@ -45,11 +45,13 @@ pub enum Edition {
     Thirteenth,
     /// Level 33: RANDOMKEY passes a bounded number of due keys, and no more are loaded for it or for SCAN.
     Fourteenth,
+    /// Level 37: a step of a restore, or a drop, that comes late does not undo what was done since.
+    Fifteenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 14] = [
+    pub const ALL: [Edition; 15] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -64,9 +66,10 @@ impl Edition {
         Edition::Twelfth,
         Edition::Thirteenth,
         Edition::Fourteenth,
+        Edition::Fifteenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Fourteenth;
+    pub const NEWEST: Edition = Edition::Fifteenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

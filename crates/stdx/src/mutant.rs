@@ -513,6 +513,10 @@ pub enum Mutant {
     AlwaysCede,
     /// raft: a witness with the higher id does not stand back for a full replica.
     WitnessNeverCedes,
+    /// raft: nobody stands back for a witness, not even another.
+    WitnessesSplit,
+    /// raft: a leader that only stands in goes quiet, and so leads for good.
+    StandInRests,
     /// node: a candidate asks a swamped voter again and again, since a dead one could vote instead.
     CountOnTheDead,
     /// raft: one chunk of a snapshot travels at a time, however far.

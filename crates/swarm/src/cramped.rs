@@ -10,7 +10,7 @@ use stdx::{Duration, NodeId, Prng};
 /// The operator's number among the clients; even, for who is odd may read from replicas.
 const OPERATOR: u64 = 66;
 /// How long the operator takes to start a node again.
-const RESTART: Duration = Duration::from_secs(1);
+pub(crate) const RESTART: Duration = Duration::from_secs(1);
 
 impl Options {
     /// The worlds of [`Options::rot`], cramped and with any profile. Every seventh has keys in bulk.

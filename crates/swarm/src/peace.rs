@@ -68,10 +68,36 @@ impl Run<'_> {
                     return Ok(None);
                 }
             }
-            if !self.relieve_witnesses() {
+            if !self.relieve_witnesses() && !self.lift_quarantine() {
                 return Ok(open(self));
             }
         }
+    }
+
+    /// A replica was told to rebuild, and another is gone: the third may lack what only a snapshot of the first has.
+    /// The operator does what docs/replicas.md says, and restarts that node. Once, and only if nobody else can lead.
+    fn lift_quarantine(&mut self) -> bool {
+        const LIFTED: &str = "quarantines lifted by a restart";
+        let is_one_gone = self.world.ids().any(|id| self.world.is_gone(id));
+        if !is_one_gone || self.counters.get("rebuilds begun") == 0 || self.counters.get(LIFTED) > 0
+        {
+            return false;
+        }
+        let living = self.living();
+        let replicas = || {
+            let cores = living.iter().filter_map(|id| Some((*id, self.world.core(*id)?)));
+            cores.flat_map(|(id, core)| core.groups().map(move |(group, it)| (id, group, it)))
+        };
+        let needed = replicas().find(|(_, group, it)| {
+            let mut sound = replicas().filter(|(_, of, it)| of == group && !it.is_quarantined());
+            it.is_quarantined()
+                && sound.all(|(.., other)| other.raft.last_index() < it.raft.commit_index())
+        });
+        let Some((id, ..)) = needed else { return false };
+        self.world.apply(&sim::Fault::Crash(id));
+        self.world.schedule(self.world.now() + crate::cramped::RESTART, sim::Fault::Restart(id));
+        self.counters.add(LIFTED, 1);
+        true
     }
 
     /// A node that crashed amid a rebuild has left a view at its leader. That is dropped after 30 s, and whoever was

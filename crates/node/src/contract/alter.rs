@@ -37,6 +37,7 @@ pub fn alter<W: AsRef<[u8]>>(
                 return Err(ContractError { code: Code::NotBuilt, clause, message, nearest });
             }
             Clause::Replication => altered.replication = wanted.replication,
+            _ if agree(clause, &wanted, contract) => {}
             _ => {
                 return Err(ContractError {
                     code: Code::Invalid,
@@ -56,4 +57,19 @@ pub fn alter<W: AsRef<[u8]>>(
         built(&altered, members)?;
     }
     Ok(altered)
+}
+
+/// Whether a clause that cannot change says the same in both: a contract may be repeated as it is shown.
+fn agree(clause: Clause, one: &Contract, other: &Contract) -> bool {
+    match clause {
+        Clause::Consistency => one.consistency == other.consistency,
+        Clause::Partitions => one.partitions == other.partitions,
+        Clause::PartitionBy => one.partition_by == other.partition_by && one.places == other.places,
+        Clause::Table => one.table == other.table,
+        Clause::Session => one.session == other.session,
+        Clause::Staleness => one.staleness == other.staleness,
+        Clause::Conflict => one.conflict == other.conflict,
+        Clause::Faults => one.faults == other.faults,
+        Clause::Whole | Clause::Cas | Clause::Reads | Clause::Replication | Clause::Zone => false,
+    }
 }

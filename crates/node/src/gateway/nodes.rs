@@ -161,7 +161,7 @@ impl Node {
             if heard < needs {
                 return Err(Reply::err(format!(
                     "ERR keyspace {} has {heard} of {of} replicas up and needs {needs} to change them: bring its \
-                     nodes back first",
+                     nodes back first; if they are lost, KEYSPACE DROP with WITHOUT gives it up",
                     partition.name
                 )));
             }

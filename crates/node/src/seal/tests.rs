@@ -139,6 +139,8 @@ fn each_level_writes_the_edition_that_its_nodes_read() {
         (31, 0x4a),
         (32, 0x4b),
         (33, 0x4c),
+        (36, 0x4c),
+        (37, 0x4d),
     ] {
         let edition = crate::level::edition(level);
         let one = Proposal { edition, limit: 3, ..proposal(&mut Prng::new(1)) };

@@ -126,6 +126,10 @@ fn what_may_change_of_a_contract_does() {
     let shown = trio.run(2, 1, &["KEYSPACE SHOW a", "GET a:1"]);
     assert!(shown.contains("raft N=3 PARTITIONS 2") && shown.ends_with("$1 x"), "{shown}");
     assert!(!shown.contains("ZONE") && !shown.contains("READS"), "{shown}");
+    // What is named as the nearest is taken.
+    let refused = trio.run(0, 1, &["KEYSPACE ALTER a TABLE disk"]);
+    let (_, nearest) = refused.split_once("nearest: ").unwrap();
+    assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE ALTER a {nearest}")]), "+OK");
     for (words, expected) in [
         ("PARTITIONS 3", "only READS, ZONE and how many replicas there are can change"),
         ("TABLE disk", "only READS, ZONE and how many replicas there are can change"),

@@ -97,7 +97,7 @@ pub(super) fn blob(fields: &BTreeMap<String, Reply>) -> Vec<u8> {
 }
 
 impl Trio {
-    fn call(&mut self, n: usize, conn: u64, args: Args) -> Reply {
+    pub(super) fn call(&mut self, n: usize, conn: u64, args: Args) -> Reply {
         self.run_all(n, ConnId(conn), vec![args]);
         reply(&self.raw)
     }
@@ -195,7 +195,7 @@ fn writes(trio: &mut Trio, prng: &mut Prng, how_many: usize) {
     }
 }
 
-fn roomy(node: u64) -> crate::Config {
+pub(super) fn roomy(node: u64) -> crate::Config {
     crate::Config { snapshot_bytes: 64 << 20, chunk_bytes: 1024, ..config(node) }
 }
 
@@ -367,7 +367,7 @@ fn seen(db: &Db) -> BTreeMap<Vec<u8>, (Vec<u8>, u64, Option<u64>)> {
 }
 
 /// Something to restore, and what it shows.
-fn source(keyspace: &str) -> (Taken, Trio) {
+pub(super) fn source(keyspace: &str) -> (Taken, Trio) {
     let mut trio = Trio::with(256 << 10, roomy);
     if keyspace != "default" {
         assert_eq!(trio.run(0, 1, &[&format!("KEYSPACE CREATE {keyspace}")]), "+OK");
@@ -497,6 +497,20 @@ fn several_chunks_are_not_taken_anew_when_their_keyspace_has_gone() {
     trio.cut = None;
     let said = trio.call(0, 2, together(&[&pieces[0], &pieces[1]]));
     assert_eq!(said, Reply::err("UNKNOWN outcome: keyspaces have changed"));
+}
+
+#[test]
+fn a_default_that_was_emptied_is_filled_from_the_same_backup_again() {
+    let (taken, old) = source("default");
+    let pieces = pieces(taken.at(taken.index).unwrap(), "default", 9);
+    let mut trio = Trio::with(256 << 10, roomy);
+    for _ in 0..2 {
+        assert_eq!(trio.run(0, 2, &["FLUSHALL", "ATOLL RESTORE CLOSE default"]), "+OK +OK");
+        pieces.iter().for_each(|piece| assert!(!trio.call(0, 2, piece.clone()).is_error()));
+        assert_eq!(trio.run(0, 2, &["ATOLL RESTORE OPEN default"]), "+OK");
+        (0..100).for_each(|_| trio.turn());
+        assert_eq!(visible(&trio, DEFAULT_GROUP), visible(&old, DEFAULT_GROUP));
+    }
 }
 
 #[test]

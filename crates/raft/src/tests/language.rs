@@ -88,7 +88,7 @@ impl Language for Words {
     /// `founded-by 1,2`: the others join later. `prefer 2,2,1`: each mention of a node is one more for its priority.
     /// `declared`: a new group, in which node 1 stands first. `thrifty`: followers are spared for 4 ms. `narrow`: two
     /// messages may be on their way to a follower. `crowded`: the host has many groups at work. `witnesses`: 3
-    /// and 5 are; 1 to 3 found the group. `spooling`: the host takes entries that leave memory.
+    /// and 5 are; 1 to 3 found the group; then `shunning 1,2`. `spooling`: the host takes entries that leave memory.
     /// `paced`: as `one-by-one`, and the host says when a link has room.
     fn config(&self, id: NodeId, nodes: &NodeSet, options: &[String]) -> Config {
         let mut config =
@@ -106,7 +106,10 @@ impl Language for Words {
                 (config.crowded, config.lease) = (true, Some(Drift { ppm: 100_000 }));
                 config.tell_within = stdx::Duration::from_millis(10);
             }
-            ["witnesses"] => {
+            ["witnesses", shunned @ ..] => {
+                if let ["shunning", who] = shunned {
+                    config.shunned = ids(who).expect("ids");
+                }
                 config.voters = ids("1,2,3").expect("ids");
                 config.witnesses = Some(|id| matches!(id.0, 3 | 5));
             }
