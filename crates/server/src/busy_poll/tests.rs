@@ -87,3 +87,38 @@ fn under_a_quota_and_on_one_core_it_is_off() {
     assert_eq!(usual_with(2, 2), USUAL);
     assert_eq!([usual_with(4, 64), usual_with(1, 2), usual_with(1, 1)], [Duration::ZERO; 3]);
 }
+
+impl Thread {
+    /// A wait in which another keeps the core for so many microseconds, if this one gives way: whether it did.
+    fn meets(&mut self, micros: u64) -> bool {
+        self.poll.begin(self.now);
+        let polls = self.poll.is_due(self.now);
+        self.now = self.now + Duration::from_micros(if polls { micros } else { 200 });
+        self.poll.end(self.now);
+        polls
+    }
+}
+
+#[test]
+fn beside_a_program_that_only_computes_few_requests_wait_for_it() {
+    let mut thread = Thread::busy();
+    // Most times the core comes back at once: an average would hide the others.
+    let meets = |_: &u32| thread.waits(&[200], 49) > 0 && thread.meets(3_000);
+    let met = (0..6_000).filter(meets).count();
+    assert!((30..=45).contains(&met), "{met} times in a minute");
+}
+
+#[test]
+fn peers_on_the_same_core_do_not_end_polling() {
+    let mut thread = Thread::busy();
+    assert!((0..1_000).all(|_| thread.meets(1_200) && thread.waits(&[200], 10) > 0));
+}
+
+#[test]
+fn it_begins_again_however_long_the_machine_stood_still() {
+    let mut thread = Thread::busy();
+    assert!(thread.meets(60_000_000));
+    assert_eq!(thread.waits(&[200], 24_000), 0);
+    thread.waits(&[200], 1_000);
+    assert_eq!(thread.wait(200), 200);
+}
