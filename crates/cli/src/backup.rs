@@ -130,7 +130,15 @@ fn all(
         }
     }
     // A node that is cut off may know older users than the folder has.
-    let may_write = !taken.is_empty() && (doubt.is_none() || !dir.join(common::NAME).exists());
+    let has_users = !Common::read(dir).is_ok_and(|it| it.is_none_or(|it| it.is_bare()));
+    let may_write = !taken.is_empty() && (doubt.is_none() || !has_users);
+    if args.keys_only && has_users {
+        let path = dir.join(common::NAME);
+        out::line(format_args!(
+            "{}: OF AN EARLIER RUN; a restore brings its users back",
+            path.display()
+        ));
+    }
     missing.extend(
         doubt.map(|why| format!("newer keyspaces, users and functions may be missing: {why}")),
     );
@@ -138,7 +146,7 @@ fn all(
     let there =
         names.iter().filter(|it| taken.contains(it) || earlier.contains(it)).cloned().collect();
     if may_write {
-        missing.extend(common(args, dir).and_then(|it| it.beside(there).write(dir)).err());
+        missing.extend(write_common(args, there, dir).err());
     }
     let failed = names.iter().filter(|it| !taken.contains(it)).cloned().collect();
     missing.extend(Common::note_failed(dir, failed).err());
@@ -152,23 +160,18 @@ fn all(
     if missing.is_empty() { Ok(()) } else { Err(missing.join("\n")) }
 }
 
-/// What `_CLUSTER` is to hold. Without users and functions it still says which keyspaces there were.
-fn common(args: &Backup, dir: &Path) -> Result<Common, Failure> {
-    if !args.keys_only {
-        let client = Client::connect(&args.addr, &args.login);
-        return client.and_then(|mut it| Common::of(&mut it)).map_err(|why| {
-            format!("users and functions are not backed up: {why}; --keys-only does without")
-        });
+/// Writes `_CLUSTER`. Without users and functions it still says which keyspaces are `there`.
+fn write_common(args: &Backup, there: Vec<String>, dir: &Path) -> Result<(), Failure> {
+    if args.keys_only {
+        // One that cannot be read may be another's, and all that is left of its users.
+        let Ok(earlier) = Common::read(dir) else { return Ok(()) };
+        let common = earlier.map_or_else(|| Common::new(std::iter::empty(), []), Ok)?;
+        return common.beside(there).write(dir);
     }
-    let Some(earlier) = Common::read(dir)?.filter(|it| !it.is_bare()) else {
-        return Common::new(std::iter::empty(), []);
-    };
-    let path = dir.join(common::NAME);
-    out::line(format_args!(
-        "{}: OF AN EARLIER RUN; a restore brings its users back",
-        path.display()
-    ));
-    Ok(earlier)
+    let client = Client::connect(&args.addr, &args.login);
+    client.and_then(|mut it| Common::of(&mut it)?.beside(there).write(dir)).map_err(|why| {
+        format!("users and functions are not backed up: {why}; --keys-only does without")
+    })
 }
 
 /// A keyspace; each of several partitions into a folder of its own, since each has a log of its own.

@@ -220,8 +220,8 @@ impl Catalog {
         }
     }
 
-    /// The same of a change that names only a keyspace. Its gateway may have given up on it long ago: it must not drop
-    /// a later keyspace of that name, nor open a later restore.
+    /// The same where all looks as it did. Its gateway may have given up on it long ago: it must not drop or alter a
+    /// later keyspace of that name, undo a later ALTER, nor open a later restore.
     pub(crate) fn has_outlived(
         &self,
         change: &Change,
@@ -229,7 +229,9 @@ impl Catalog {
     ) -> bool {
         let known = proposal.body.epoch;
         let has = match change {
-            Change::Drop { name } | Change::DropWithout { name, .. } => {
+            Change::Drop { name }
+            | Change::DropWithout { name, .. }
+            | Change::AlterAt { name, .. } => {
                 self.get(name).is_some_and(|it| it.epoch > known) && !self.is_dropping(name)
             }
             Change::Open { name } => self.is_sealed(name) && self.epoch > known,

@@ -45,7 +45,7 @@ pub enum Edition {
     Thirteenth,
     /// Level 33: RANDOMKEY passes a bounded number of due keys, and no more are loaded for it or for SCAN.
     Fourteenth,
-    /// Level 37: a step of a restore, or a drop, that comes late does not undo what was done since.
+    /// Level 37: a DROP, an ALTER or a step of a restore that comes late is mostly seen to be so.
     Fifteenth,
 }
 

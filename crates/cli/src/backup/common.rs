@@ -1,4 +1,4 @@
-//! `_CLUSTER`: users and functions, which belong to no keyspace. Written as a manifest is, but for its owner alone: it
+//! `_CLUSTER`: users and functions, which belong to no keyspace. Written as a manifest is, but for its owner alone if it
 //! has the hashes of passwords.
 //!
 //! A restore only adds. A user or a library that the cluster has stays as it is; one that was deleted comes back.
@@ -6,7 +6,7 @@
 use super::manifest::{FORMAT, seal, unseal};
 use super::parts::Part;
 use crate::client::{Client, Fields, text};
-use crate::whole::{sync_folder, write_secret};
+use crate::whole::{sync_folder, write_secret, write_whole};
 use crate::{Failure, out};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::{Deserialize, Serialize};
@@ -109,7 +109,8 @@ impl Common {
     }
 
     fn save(&self, dir: &Path) -> Result<(), Failure> {
-        write_secret(&dir.join(NAME), seal(self)?.as_bytes())?;
+        let write = if self.is_bare() { write_whole } else { write_secret };
+        write(&dir.join(NAME), seal(self)?.as_bytes())?;
         sync_folder(dir)
     }
 

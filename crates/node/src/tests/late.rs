@@ -45,12 +45,17 @@ impl Trio {
 }
 
 /// What `command` is answered at level 36 and now, after `story`.
-fn answers(story: impl Fn(&mut Trio), command: &str) -> [String; 2] {
+fn whole_answers(story: impl Fn(&mut Trio), command: &str) -> [String; 2] {
     [36, LEVEL].map(|level| {
         let mut trio = Trio::with(256 << 10, |n| Config { level, ..roomy(n) });
         story(&mut trio);
-        trio.run(0, 2, &[command]).split(' ').next().unwrap().to_owned()
+        trio.run(0, 2, &[command])
     })
+}
+
+/// The first word of each.
+fn answers(story: impl Fn(&mut Trio), command: &str) -> [String; 2] {
+    whole_answers(story, command).map(|it| it.split(' ').next().unwrap().to_owned())
 }
 
 /// As in seed 7700093 of `--crossed` at c5b73ae7.
@@ -92,6 +97,19 @@ fn a_drop_spares_the_next_keyspace_of_that_name() {
         (0..1000).for_each(|_| trio.turn());
     };
     assert_eq!(answers(story, "EXISTS account:1"), [":0", ":1"]);
+}
+
+#[test]
+fn a_promise_that_was_made_last_is_not_weakened() {
+    let story = |trio: &mut Trio| {
+        trio.says(0, &["KEYSPACE CREATE account"]);
+        let lease = said("KEYSPACE ALTER account READS lease DRIFT=500ppm");
+        trio.late((CATALOG_GROUP, lease), |trio, n| {
+            trio.says(n, &["KEYSPACE ALTER account READS index"]);
+        });
+    };
+    let shown = whole_answers(story, "KEYSPACE SHOW account");
+    assert_eq!(shown.map(|it| it.contains("READS lease")), [true, false]);
 }
 
 #[test]

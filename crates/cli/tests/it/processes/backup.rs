@@ -708,7 +708,9 @@ fn a_folder_of_all_keyspaces_says_what_became_of_each_run() {
     does(&old, &["KEYSPACE DROP q", "KEYSPACE DROP cart", "SET cart:2 new"]);
     assert!(all(old.client_address(1)).0 && !warns());
 
-    // Also without users it is known which was dropped.
+    // Also without users it is known which was dropped; and that is no secret.
+    let mode = |name: &str| dir.join(name).metadata().expect("there").mode();
+    assert_eq!(mode("_CLUSTER"), mode("default/MANIFEST"));
     fails(restore(&new, 1, &dir, &[]), "keyspace cart, of an earlier run, is not restored");
     assert_eq!(new.client(1).text("GET cart:2"), "new");
 
