@@ -8,8 +8,8 @@
 //! Invariants
 //! - Nobody is kept from a core: between two looks the thread gives way.
 //! - Only time that nobody else wants is used. A thread that was kept from looking for long has met a program that only
-//!   computes, or a host that stops the machine for its quota. A sleeper would have been woken at once by the first, and
-//!   have spared the second. So it sleeps through its waits for a while (docs/decisions/2027-01-08-tails.md).
+//!   computes, or a host that stops the machine for its quota. A sleeper would have been woken at once by the first,
+//!   and have spared the second. So it sleeps through its waits for a while (docs/decisions/2027-01-08-tails.md).
 //! - No wait is polled for longer than the limit, and none by a thread that spends most of its waiting in longer ones.
 
 use crate::clock;

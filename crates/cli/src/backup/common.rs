@@ -1,5 +1,5 @@
-//! `_CLUSTER`: users and functions, which belong to no keyspace. Written as a manifest is, but for its owner alone if it
-//! has the hashes of passwords.
+//! `_CLUSTER`: users and functions, which belong to no keyspace. Written as a manifest is, but for its owner alone if
+//! it has the hashes of passwords.
 //!
 //! A restore only adds. A user or a library that the cluster has stays as it is; one that was deleted comes back.
 
