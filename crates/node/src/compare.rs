@@ -61,6 +61,8 @@ pub(crate) struct Compared {
     wrong: BTreeSet<NodeId>,
     /// It was rebuilt, and a start would still bring back what it had before.
     pub(crate) is_unsaved: bool,
+    /// It was rebuilt, and has given no sum since: a verdict is about the state that it had before.
+    pub(crate) is_unheard: bool,
     /// This replica is not what a majority is.
     pub(crate) quarantined: bool,
     /// The state that it will have instead.
@@ -171,7 +173,7 @@ impl Node {
         let is_premature =
             group.compared.is_unsaved && !group.raft.configuration().votes(group.info.replica);
         if group.machine.applied() == index && !is_premature {
-            group.compared.is_revised = false;
+            (group.compared.is_revised, group.compared.is_unheard) = (false, false);
             let sum = group.machine.sum();
             let content = Content::Sum { group: id, index, sum };
             out.send_early(from, self.packet(content)); // Early: it speaks of committed state.

@@ -169,6 +169,7 @@ impl Node {
         group.applied_term = mark.term;
         // The leader's state, whatever the one before was.
         let was_quarantined = core::mem::take(&mut group.compared).quarantined;
+        group.compared.is_unheard = was_quarantined;
         group.queue.clear();
         group.paused = None;
         group.reads.values_mut().for_each(|read| read.loading = None);

@@ -264,7 +264,7 @@ impl Node {
         }
     }
 
-    /// Only its leader tells a replica that it differs.
+    /// Only its leader tells a replica that it differs, and only by a sum that this state has given.
     fn outvoted(
         &mut self,
         now: Now,

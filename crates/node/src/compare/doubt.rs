@@ -30,7 +30,7 @@ impl Node {
         if planted.is(Mutant::KeepNewSum) {
             return;
         }
-        group.compared.is_revised = true;
+        (group.compared.is_revised, group.compared.is_unheard) = (true, false); // It says it unasked.
         self.census.unsettled.insert(id);
         let has_company = group.full_nodes().count() > 1;
         if has_company && self.level >= COPIES && !planted.is(Mutant::SpreadInDoubt) {

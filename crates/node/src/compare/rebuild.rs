@@ -183,7 +183,7 @@ impl Node {
         group.reads.values_mut().for_each(|read| read.loading = None);
         (group.compared.quarantined, group.compared.is_revised) = (false, false);
         (group.compared.doubt, group.compared.lent) = (None, None);
-        group.compared.is_unsaved = true;
+        (group.compared.is_unsaved, group.compared.is_unheard) = (true, true);
         let keyspace = group.info.keyspace.name.clone();
         Node::event(out, Event::Rebuilt { keyspace, index });
         self.lose_track(Some(id));

@@ -247,6 +247,26 @@ fn a_bit_that_flips_in_an_idle_group_is_mended() {
     }
 }
 
+/// The leader repeats it with each sum that comes, however late.
+#[test]
+fn a_verdict_on_the_state_that_a_replica_had_before_is_ignored() {
+    let mut trio = Trio::found_equal(Planted::NONE);
+    let n = trio.follower(DEFAULT_GROUP);
+    for times in 1..=2 {
+        trio.spoil(n, "k39");
+        let mut verdicts = Vec::new();
+        while trio.told(n, REBUILT) < times {
+            trio.turn();
+            let is_verdict = |it: &Content| matches!(it, Content::Diverged { .. });
+            verdicts.extend(trio.mail.iter().filter(|it| is_verdict(&it.2.content)).cloned());
+        }
+        assert!(!verdicts.is_empty());
+        trio.mail.extend(verdicts);
+        trio.period();
+        assert!(trio.told(n, DIVERGED) == times && trio.are_equal(), "{:?}", trio.events);
+    }
+}
+
 #[test]
 fn it_is_mended_whichever_word_is_lost_and_then_all_are_silent_again() {
     let sums = |it: &Content| matches!(it, Content::Sum { .. });
