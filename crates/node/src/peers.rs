@@ -457,7 +457,8 @@ impl Node {
         use protocol::Protocol;
         let me = self.identity.node;
         let Some(group) = self.groups.get(&id) else { return };
-        let deadline = group.raft.deadline();
+        // Being deaf does not stop a replica that is a majority alone.
+        let deadline = group.raft.deadline().map(|at| at.max(self.timeouts.bound_until));
         if deadline.is_none_or(|at| at > now.mono) {
             return self.timers.set(Timer::Raft(id), deadline);
         }

@@ -31,6 +31,7 @@ impl Protocol for Node {
         let now = self.steady(now);
         if self.steps == 0 {
             self.vouching.begin(now, self.timeouts.owed(&self.config), &self.config);
+            self.timeouts.begin(now, &self.config);
             self.expect_news(now);
             core::mem::take(&mut self.census.miscopied)
                 .into_iter()
@@ -272,7 +273,8 @@ impl Node {
         (group, index): (GroupId, u64),
         out: &mut Effects<Node>,
     ) {
-        if self.groups.get(&group).and_then(|group| group.leader_node()) == Some(from) {
+        let judged = self.groups.get(&group).filter(|it| !it.compared.is_unheard);
+        if judged.and_then(|it| it.leader_node()) == Some(from) {
             self.quarantine(now, group, index, out);
         }
     }

@@ -7,8 +7,8 @@
 //! Leases are the one thing whose safety rests on another node's timeout (`raft::lease`). Invariants:
 //! - A lease rests on no more than each peer has said in the life in which it answers; on the usual timeout if it has
 //!   said nothing.
-//! - A node says no more than its log has noted, and hears nothing of Raft for that long after a start (`identity`):
-//!   what it has promised outlives a crash, whatever it is set to by then.
+//! - A node says no more than its log has noted. For that long after a start it hears nothing of Raft (`identity`), nor
+//!   elects itself: what it has promised outlives a crash, whatever it is set to by then.
 //! - No lease outlasts [`Config::promise`], however patient all are: a node with the usual timeouts can wait one out
 //!   without knowing of theirs (`repair`).
 
@@ -17,7 +17,7 @@ use crate::message::{Content, Packet, Record};
 use crate::state::Node;
 use alloc::collections::BTreeMap;
 use protocol::Effects;
-use stdx::{Duration, Mutant, NodeId, Now};
+use stdx::{Duration, Instant, Mutant, NodeId, Now};
 
 /// Shortest election timeouts: this node's, and those of its peers.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +28,8 @@ pub(crate) struct Timeouts {
     said: BTreeMap<NodeId, Duration>,
     /// The least of those.
     shortest: Option<Duration>,
+    /// Until then it is bound by a promise that is longer than its cores know.
+    pub(crate) bound_until: Instant,
 }
 
 impl Timeouts {
@@ -43,6 +45,14 @@ impl Timeouts {
     /// For how long after a start an earlier life's promise may still bind this node.
     pub(crate) fn owed(&self, config: &Config) -> Duration {
         self.noted.filter(|_| !config.planted.is(Mutant::ForgetLongTimeout)).unwrap_or_default()
+    }
+
+    /// The first step of a life.
+    pub(crate) fn begin(&mut self, now: Now, config: &Config) {
+        let owed = self.owed(config);
+        if owed > config.election.0 {
+            self.bound_until = now.mono + owed;
+        }
     }
 
     /// What a lease of this node may rest on.

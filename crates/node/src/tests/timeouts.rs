@@ -118,6 +118,33 @@ fn a_long_promise_outlives_restarts_with_a_short_timeout() {
     });
 }
 
+/// The leader has appended the configuration without itself, and does not hear that it is committed.
+#[test]
+fn it_also_binds_a_replica_that_has_just_become_the_only_voter() {
+    only_with(&[Mutant::ForgetLongTimeout], |bug| {
+        let mut cluster = Cluster::leased(bug, LONG);
+        cluster.run(0, "KEYSPACE MOVE default TO 1");
+        cluster.pass(5_000);
+        cluster.ask(2, "KEYSPACE MOVE default TO 2");
+        let is_alone = |it: &crate::Group| {
+            !it.raft.configuration().is_joint() && it.raft.voters().iter().eq([it.info.replica])
+        };
+        while !cluster.core(1).group(DEFAULT_GROUP).is_some_and(is_alone) {
+            assert!(cluster.now() < 600_000, "it does not move");
+            cluster.pass(1);
+        }
+        cluster.cut_off_the_first();
+        cluster.pass(5);
+        cluster.restart_with(&[1], USUAL);
+        while !cluster.core(1).group(DEFAULT_GROUP).unwrap().raft.is_leading() {
+            assert!(cluster.now() < 600_000, "it is not elected");
+            cluster.pass(1);
+        }
+        cluster.time_of(2, "SET a new");
+        cluster
+    });
+}
+
 #[test]
 fn a_lease_that_has_run_out_stays_so_when_timeouts_grow() {
     only_with(&[Mutant::ReviveLease], |bug| {
