@@ -21,6 +21,7 @@ mod damage;
 mod keyspace;
 mod moves;
 mod nodes;
+mod orders;
 mod place;
 mod plan;
 mod preflight;
@@ -36,6 +37,7 @@ pub use keyspace::{Keyspace, Partition, Served};
 pub use moves::{Move, Stage};
 pub(crate) use moves::{arithmetic, listed};
 pub use nodes::{NodeChange, Nodes, Registered, Standing};
+pub(crate) use orders::Orders;
 pub use plan::Planned;
 pub(crate) use reshard::Stray;
 pub use reshard::{Cut, Handover, Reshard};
@@ -95,6 +97,8 @@ pub struct Catalog {
     users: BTreeMap<String, User>,
     /// What else clients have told the whole cluster; written as `sealed` is.
     shared: Shared,
+    /// When operators last spoke of what; written as `sealed` is.
+    orders: Orders,
 }
 
 /// What a change did, for the gateway that asked.
@@ -134,6 +138,7 @@ impl Catalog {
             register: nodes::unregistered(nodes),
             users: BTreeMap::new(),
             shared: Shared::default(),
+            orders: Orders::default(),
         };
         catalog.nodes.sort_unstable();
         let places = catalog.places("default", default, &catalog.nodes);
@@ -206,38 +211,6 @@ impl Catalog {
                 self.change_libraries(libraries, (only, replace))
             }
         }
-    }
-
-    /// Whether a change rests on what is no longer so: its gateway makes it anew, once it knows better.
-    pub(crate) fn has_overtaken(&self, change: &Change) -> bool {
-        match change {
-            Change::Seal { epoch } => *epoch != self.epoch,
-            Change::AlterAt { name, before, .. } => {
-                self.get(name).is_some_and(|it| it.contract != **before)
-            }
-            Change::Amend { name, before, .. } => self.user(name) != before.as_deref(),
-            _ => false,
-        }
-    }
-
-    /// The same where all looks as it did. Its gateway may have given up on it long ago: it must not drop or alter a
-    /// later keyspace of that name, undo a later ALTER, nor open a later restore.
-    pub(crate) fn has_outlived(
-        &self,
-        change: &Change,
-        proposal: &crate::proposal::Proposal,
-    ) -> bool {
-        let known = proposal.body.epoch;
-        let has = match change {
-            Change::Drop { name }
-            | Change::DropWithout { name, .. }
-            | Change::AlterAt { name, .. } => {
-                self.get(name).is_some_and(|it| it.epoch > known) && !self.is_dropping(name)
-            }
-            Change::Open { name } => self.is_sealed(name) && self.epoch > known,
-            _ => false,
-        };
-        has && proposal.edition >= stdx::Edition::Fifteenth
     }
 
     fn activate(&mut self, name: &str, epoch: u64) -> Changed {
@@ -399,6 +372,7 @@ impl Catalog {
         self.check_moves();
         self.check_witnesses();
         self.check_nodes();
+        self.check_orders();
     }
 }
 

@@ -56,6 +56,7 @@
 //! | 35 | a node says that it cannot keep up; a move that meets a drop says so |
 //! | 36 | a node notes and says an election timeout that is longer than usual |
 //! | 37 | entries of the fifteenth edition |
+//! | 38 | the catalog notes operators' orders, and obeys none that a later one has overtaken |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -70,7 +71,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 37;
+pub const LEVEL: u16 = 38;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -247,6 +248,8 @@ pub(crate) const COPIES: u16 = 34;
 pub(crate) const SWAMPED: u16 = 35;
 /// And that of one whose election timeout is long.
 pub(crate) const TIMEOUTS: u16 = 36;
+/// And notes of the last order about each subject.
+pub(crate) const ORDERS: u16 = 38;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.

@@ -6,7 +6,7 @@
 pub(crate) use data::LONGEST_REPLY;
 pub(crate) use replies::{BATCH_REPLIES, is_memorable, memorable, unshared};
 
-use crate::catalog::{Catalog, Change, Changed};
+use crate::catalog::{Catalog, Changed};
 use crate::group::Asker;
 use crate::proposal::{Body, Operation, Outcome, Proposal};
 use crate::restore::Loading;
@@ -273,13 +273,9 @@ impl Machine {
                 keys.fence(name, *epoch);
                 Outcome::Done(vec![Reply::ok()])
             }
-            (State::Catalog(catalog), Operation::Catalog(change))
-                if catalog.has_overtaken(change) || catalog.has_outlived(change, proposal) =>
-            {
-                Outcome::Stale(catalog.epoch)
-            }
             (State::Catalog(catalog), Operation::Catalog(change)) => {
-                Outcome::Done(vec![changed(&catalog.change(Change::clone(change)))])
+                let done = catalog.obey(change, proposal);
+                done.map_or(Outcome::Stale(catalog.epoch), |it| Outcome::Done(vec![changed(&it)]))
             }
             (State::Keyspace(keys), Operation::Wait { .. } | Operation::Rewind { .. })
                 if keys.is_partial(planted) =>

@@ -1,7 +1,7 @@
 //! What a snapshot of the catalog has beside the bytes of the first release, which know one partition a keyspace.
 
 use super::keyspace::Places;
-use super::{Catalog, Keyspace, Move, Nodes, Partition, Reshard, Shared, nodes, numbered};
+use super::{Catalog, Keyspace, Move, Nodes, Orders, Partition, Reshard, Shared, nodes, numbered};
 use crate::message::GroupId;
 use crate::user::User;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -77,6 +77,7 @@ impl Wire for Catalog {
             register: Nodes::default(),
             users: BTreeMap::new(),
             shared: Shared::default(),
+            orders: Orders::default(),
         };
         catalog.register = nodes::unregistered(&catalog.nodes);
         catalog.groups = catalog.keyspaces.values().flat_map(numbered).collect();

@@ -56,15 +56,19 @@ impl Catalog {
         self.shared = shared;
     }
 
+    pub(super) fn setting(&self, name: &str) -> Option<&String> {
+        self.shared.settings.get(name)
+    }
+
     /// Which changes of keys are published.
     pub(crate) fn notified(&self) -> Classes {
-        let letters = self.shared.settings.get(NOTIFY);
+        let letters = self.setting(NOTIFY);
         letters.and_then(|letters| Classes::parse(letters.as_bytes())).unwrap_or_default()
     }
 
     /// How many times the replicas of a usual node this one is to hold.
     pub(crate) fn weight(&self, node: NodeId) -> u32 {
-        let said = self.shared.settings.get(&weight_of(node));
+        let said = self.setting(&weight_of(node));
         said.and_then(|digits| digits.parse().ok()).unwrap_or(1)
     }
 

@@ -10,6 +10,7 @@ use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
 use crate::user::{DEFAULT, Denied, Rights, User, hashed};
 use alloc::borrow::Cow;
+use alloc::collections::BTreeSet;
 use alloc::collections::VecDeque;
 use data::{Group, Spec};
 use protocol::Effects;
@@ -337,13 +338,14 @@ impl Node {
         args: Args,
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
-        let names: Vec<String> = args.iter().skip(2).map(text).collect();
-        if names.iter().any(|name| name == DEFAULT) {
+        let names: BTreeSet<String> = args.iter().skip(2).map(text).collect();
+        if names.contains(DEFAULT) {
             return Err(Reply::err("ERR The 'default' user cannot be removed"));
         }
         let Some(args) = self.when_fresh(now, id, (args, None), out)? else { return Ok(()) };
         let there = names.iter().filter(|name| self.catalog().user(name).is_some()).count();
-        if there == 0 {
+        // One that is not there may be on its way.
+        if there == 0 && self.level < crate::level::ORDERS {
             self.conn(id).reply(&Reply::Int(0));
             return Ok(());
         }

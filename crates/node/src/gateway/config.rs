@@ -199,7 +199,8 @@ impl Node {
             if self.when_fresh(now, id, (args.clone(), needed), out)?.is_none() {
                 return Ok(());
             }
-            if differs {
+            // Another value may be on its way.
+            if differs || self.level >= crate::level::ORDERS {
                 let reply = self.configure(&args)?;
                 let change = Change::Settings { settings: vec![(NOTIFY.into(), letters)] };
                 return self.change_catalog(now, id, (args, reply), change, out);

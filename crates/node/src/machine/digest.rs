@@ -49,6 +49,7 @@ impl Machine {
                 }
                 catalog.imports().values().for_each(|epoch| digest.write_u64(*epoch));
                 catalog.shared().into_iter().for_each(|it| digest.write(&wire::encode(it)));
+                catalog.orders().into_iter().for_each(|it| digest.write(&wire::encode(it)));
             }
             State::Keyspace(keys) => {
                 digest.write_u64(of(&keys.db));

@@ -1,7 +1,7 @@
 //! A state as a snapshot, chunk by chunk: all but the keys first, then the keys.
 
 use super::{Fences, Keys, Machine, State, Waiters};
-use crate::catalog::{Beside, Catalog, Move, Shared};
+use crate::catalog::{Beside, Catalog, Move, Orders, Shared};
 use crate::message::GroupId;
 use crate::restore::Loading;
 use crate::session::Sessions;
@@ -107,6 +107,12 @@ enum Header {
         /// All else, as one of the above.
         header: Bytes,
     },
+    /// A catalog that has had orders.
+    Ordered {
+        orders: Orders,
+        /// All else, as one of the above.
+        header: Bytes,
+    },
     /// A keyspace with its sum.
     Summed {
         /// What the entries that follow sum up to.
@@ -129,6 +135,7 @@ wire_enum!(Header, version 1 {
     71 => Imported { imports, header },
     72 => Damaged { replicas, header },
     73 => Summed { entries, header },
+    74 => Ordered { orders, header },
     31 => Moved { applied, time, sessions, fences, removals, loading, moved },
 });
 
@@ -139,6 +146,49 @@ impl Header {
             Header::Summed { header, .. } => wire::decode_all(&header),
             header => Ok(header),
         }
+    }
+
+    /// The index, time, sessions and state of the innermost header.
+    fn into_state(self, db: Db) -> Result<(u64, WallClock, Sessions, State), WireError> {
+        Ok(match self {
+            Header::Awaited { .. }
+            | Header::Shared { .. }
+            | Header::Imported { .. }
+            | Header::Damaged { .. }
+            | Header::Ordered { .. }
+            | Header::Summed { .. } => {
+                return Err(WireError::Invalid("header within a header"));
+            }
+            Header::Catalog { applied, time, sessions, mut catalog } => {
+                catalog.complete(Beside::default())?;
+                (applied, time, sessions, State::Catalog(catalog))
+            }
+            Header::Sealing { applied, time, sessions, mut catalog, sealed } => {
+                catalog.complete(Beside { sealed, ..Beside::default() })?;
+                (applied, time, sessions, State::Catalog(catalog))
+            }
+            Header::Levelled { applied, time, sessions, mut catalog, sealed, level } => {
+                catalog.complete(Beside { sealed, level, ..Beside::default() })?;
+                (applied, time, sessions, State::Catalog(catalog))
+            }
+            Header::Grown { applied, time, sessions, mut catalog, sealed, level, pure, moves } => {
+                catalog.complete(Beside { sealed, level, pure, moves, ..Beside::default() })?;
+                (applied, time, sessions, State::Catalog(catalog))
+            }
+            Header::Parted { applied, time, sessions, mut catalog, beside } => {
+                catalog.complete(beside)?;
+                (applied, time, sessions, State::Catalog(catalog))
+            }
+            Header::Keyspace { applied, time, sessions, fences, removals } => {
+                (applied, time, sessions, keyspace(db, fences, &removals, (None, 0))?)
+            }
+            Header::Restored { applied, time, sessions, fences, removals, loading } => {
+                (applied, time, sessions, keyspace(db, fences, &removals, (Some(loading), 0))?)
+            }
+            Header::Moved { applied, time, sessions, fences, removals, loading, moved } => {
+                (applied, time, sessions, keyspace(db, fences, &removals, (loading, moved))?)
+            }
+        })
     }
 }
 
@@ -195,7 +245,8 @@ impl Machine {
         }
     }
 
-    /// A header as bytes, with what clients have told the catalog, where keys have come from, and what is damaged.
+    /// A header as bytes, with what clients have told the catalog, and when, where keys have come from, and what is
+    /// damaged.
     fn with_shared(&self, header: &Header) -> Vec<u8> {
         let header = wire::encode(header);
         let header = match self.as_catalog().and_then(Catalog::shared) {
@@ -208,9 +259,13 @@ impl Machine {
             None => header,
             Some(imports) => wire::encode(&Header::Imported { imports, header: header.into() }),
         };
-        match self.as_catalog().map(Catalog::damaged).filter(|it| !it.is_empty()) {
+        let header = match self.as_catalog().map(Catalog::damaged).filter(|it| !it.is_empty()) {
             None => header,
             Some(replicas) => wire::encode(&Header::Damaged { replicas, header: header.into() }),
+        };
+        match self.as_catalog().and_then(Catalog::orders).cloned() {
+            None => header,
+            Some(orders) => wire::encode(&Header::Ordered { orders, header: header.into() }),
         }
     }
 
@@ -229,7 +284,11 @@ impl Machine {
     /// A state from a snapshot's first chunk, to be completed by [`Machine::load`]. `db` is empty.
     pub fn stage(first: &[u8], db: Db, planted: Planted) -> Result<Machine, WireError> {
         let (mut waiters, mut shared) = (Waiters::default(), Shared::default());
-        let (damaged, header) = match Header::without_sum(first)? {
+        let (orders, header) = match Header::without_sum(first)? {
+            Header::Ordered { orders, header } => (orders, wire::decode_all(&header)?),
+            header => (Orders::default(), header),
+        };
+        let (damaged, header) = match header {
             Header::Damaged { replicas, header } => (replicas, wire::decode_all(&header)?),
             header => (Vec::new(), header),
         };
@@ -248,48 +307,12 @@ impl Machine {
             }
             header => header,
         };
-        let (applied, time, sessions, mut state) = match header {
-            Header::Awaited { .. }
-            | Header::Shared { .. }
-            | Header::Imported { .. }
-            | Header::Damaged { .. }
-            | Header::Summed { .. } => {
-                return Err(WireError::Invalid("header within a header"));
-            }
-            Header::Catalog { applied, time, sessions, mut catalog } => {
-                catalog.complete(Beside::default())?;
-                (applied, time, sessions, State::Catalog(catalog))
-            }
-            Header::Sealing { applied, time, sessions, mut catalog, sealed } => {
-                catalog.complete(Beside { sealed, ..Beside::default() })?;
-                (applied, time, sessions, State::Catalog(catalog))
-            }
-            Header::Levelled { applied, time, sessions, mut catalog, sealed, level } => {
-                catalog.complete(Beside { sealed, level, ..Beside::default() })?;
-                (applied, time, sessions, State::Catalog(catalog))
-            }
-            Header::Grown { applied, time, sessions, mut catalog, sealed, level, pure, moves } => {
-                catalog.complete(Beside { sealed, level, pure, moves, ..Beside::default() })?;
-                (applied, time, sessions, State::Catalog(catalog))
-            }
-            Header::Parted { applied, time, sessions, mut catalog, beside } => {
-                catalog.complete(beside)?;
-                (applied, time, sessions, State::Catalog(catalog))
-            }
-            Header::Keyspace { applied, time, sessions, fences, removals } => {
-                (applied, time, sessions, keyspace(db, fences, &removals, (None, 0))?)
-            }
-            Header::Restored { applied, time, sessions, fences, removals, loading } => {
-                (applied, time, sessions, keyspace(db, fences, &removals, (Some(loading), 0))?)
-            }
-            Header::Moved { applied, time, sessions, fences, removals, loading, moved } => {
-                (applied, time, sessions, keyspace(db, fences, &removals, (loading, moved))?)
-            }
-        };
+        let (applied, time, sessions, mut state) = header.into_state(db)?;
         match &mut state {
             State::Keyspace(keys) => keys.waiters = waiters,
             State::Catalog(catalog) => {
                 catalog.set_shared(shared);
+                catalog.set_orders(orders);
                 catalog.set_imports(&imports);
                 catalog.note_damaged(&damaged);
             }

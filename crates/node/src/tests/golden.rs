@@ -462,6 +462,9 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
     let to_one = Change::Move { name: "default".into(), nodes: vec![NodeId(1)] };
     let mut imported = founding();
     imported.set_imports(&[(1, 5)].into());
+    let mut ordered = founding();
+    ordered.change(Change::Raise { level: crate::level::ORDERS });
+    let ordered = Machine::catalog(ordered, Planted::NONE);
     vec![
         ("catalog", after(catalog(), Operation::Tick)),
         ("keyspace", after(keyspace(), fence)),
@@ -479,6 +482,7 @@ fn heads() -> Vec<(&'static str, Vec<u8>)> {
         ("damaged", after(catalog(), damaged())),
         ("imported", after(Machine::catalog(imported, Planted::NONE), Operation::Tick)),
         ("summed", Machine::promise(after(keyspace(), Operation::Tick), 300)),
+        ("ordered", after(ordered, Operation::Catalog(Box::new(settings())))),
     ]
 }
 

@@ -1,9 +1,13 @@
 //! An operator's write that its gateway has given up on arrives all the same, after it was repeated through another
-//! and much else was done. Each is also run at level 36, where it does its harm.
+//! and much else was done. Each is also run at a level before its guard, where it does its harm.
 
 use super::backup::{pieces, roomy, source};
 use super::{Trio, config};
+use crate::catalog::{Catalog, Change, NodeChange};
+use crate::contract::Contract;
+use crate::proposal::{Body, Operation, Proposal, Session};
 use crate::{CATALOG_GROUP, Config, ConnId, Content, GroupId, LEVEL, Request};
+use stdx::{Edition, NodeId, WallClock};
 use wire::resp::Args;
 
 /// The group of the first keyspace that is declared.
@@ -46,7 +50,11 @@ impl Trio {
 
 /// What `command` is answered at level 36 and now, after `story`.
 fn whole_answers(story: impl Fn(&mut Trio), command: &str) -> [String; 2] {
-    [36, LEVEL].map(|level| {
+    answers_at([36, LEVEL], story, command)
+}
+
+fn answers_at(levels: [u16; 2], story: impl Fn(&mut Trio), command: &str) -> [String; 2] {
+    levels.map(|level| {
         let mut trio = Trio::with(256 << 10, |n| Config { level, ..roomy(n) });
         story(&mut trio);
         trio.run(0, 2, &[command])
@@ -136,4 +144,171 @@ fn a_drop_that_is_still_waited_for_is_done() {
     trio.says(leader, &["KEYSPACE ALTER account READS lease DRIFT=500ppm"]);
     trio.loses = |_| false;
     assert_eq!(trio.run(gateway, 1, &["KEYSPACE LIST"]), "+OK *1 $7 default");
+}
+
+/// Whether the answer to `command` has `word` at level 37 and now: after `first`, and an `order` that arrives only
+/// after what is said `meanwhile`, and refused or not.
+fn shows(
+    first: &[&str],
+    order: &str,
+    meanwhile: &[&str],
+    (command, word): (&str, &str),
+) -> [bool; 2] {
+    let story = |trio: &mut Trio| {
+        trio.says(0, first);
+        let order = order.split(' ').map(|it| it.replace('·', " ")).collect();
+        trio.late((CATALOG_GROUP, order), |trio, n| {
+            for line in meanwhile {
+                trio.run(n, 2, &[line]);
+                (0..100).for_each(|_| trio.turn());
+            }
+        });
+        (0..3000).for_each(|_| trio.turn());
+    };
+    answers_at([37, LEVEL], story, command).map(|it| it.contains(word))
+}
+
+#[test]
+fn a_user_that_was_deleted_stays_so() {
+    let (set, delete) = ("ACL SETUSER eve on >secret +@all", "ACL DELUSER eve");
+    assert_eq!(shows(&[], set, &[set, delete], ("ACL USERS", "eve")), [true, false]);
+    assert_eq!(shows(&[], set, &[delete], ("ACL USERS", "eve")), [true, false]);
+    assert_eq!(shows(&[set], delete, &[delete, set], ("ACL USERS", "eve")), [false, true]);
+}
+
+/// The user is then what it was, which is all that `Change::Amend` asks.
+#[test]
+fn a_right_that_was_taken_back_stays_so() {
+    let (first, grant, revoke) =
+        ("ACL SETUSER eve off", "ACL SETUSER eve on", "ACL SETUSER eve off");
+    assert_eq!(shows(&[first], grant, &[grant, revoke], ("ACL LIST", "eve on")), [true, false]);
+    assert_eq!(shows(&[first], grant, &[revoke], ("ACL LIST", "eve on")), [true, false]);
+}
+
+#[test]
+fn an_order_about_another_subject_stands() {
+    let (eve, bob) = ("ACL SETUSER eve on", "ACL SETUSER bob on");
+    assert_eq!(shows(&[], eve, &[bob, "KEYSPACE CREATE eve"], ("ACL USERS", "eve")), [true, true]);
+}
+
+#[test]
+fn a_library_that_was_flushed_stays_away() {
+    let load = "FUNCTION LOAD #!lua·name=old\nredis.register_function('f',function()end)";
+    assert_eq!(shows(&[], load, &["FUNCTION FLUSH"], ("FUNCTION LIST", "old")), [true, false]);
+}
+
+#[test]
+fn the_last_setting_holds() {
+    let set = |classes| format!("CONFIG SET notify-keyspace-events {classes}");
+    let get = ("CONFIG GET notify-keyspace-events", "gK");
+    assert_eq!(shows(&[], &set("Kg"), &[&set("Kg"), &set("Ex")], get), [true, false]);
+    assert_eq!(shows(&[&set("Ex")], &set("Kg"), &[&set("Ex")], get), [true, false]);
+}
+
+#[test]
+fn a_keyspace_that_was_dropped_is_not_declared_again() {
+    let meanwhile = ["KEYSPACE CREATE account", "KEYSPACE DROP account"];
+    let list = ("KEYSPACE LIST", "account");
+    assert_eq!(shows(&[], "KEYSPACE CREATE account", &meanwhile, list), [true, false]);
+    assert_eq!(shows(&[], "ATOLL RESTORE CREATE account", &meanwhile, list), [true, false]);
+}
+
+/// It would leave one replica of three.
+#[test]
+fn a_move_that_was_cancelled_does_not_begin() {
+    let (order, cancel) = ("KEYSPACE MOVE account TO 1", "KEYSPACE MOVE account CANCEL");
+    let show = ("KEYSPACE SHOW account", "N=3");
+    assert_eq!(shows(&["KEYSPACE CREATE account"], order, &[cancel], show), [false, true]);
+}
+
+#[test]
+fn a_partition_that_was_merged_is_not_split_again() {
+    let create = "KEYSPACE CREATE account PARTITION BY range";
+    let meanwhile = ["KEYSPACE SPLIT account AT m", "KEYSPACE MERGE account AT m"];
+    let show = ("KEYSPACE SHOW account", "account/");
+    assert_eq!(shows(&[create], meanwhile[0], &meanwhile, show), [true, false]);
+}
+
+#[test]
+fn a_node_that_is_to_stay_stays() {
+    let first = ["KEYSPACE MOVE default TO 1,2"];
+    let (order, cancel) = ("NODE DECOMMISSION 3", "NODE DECOMMISSION 3 CANCEL");
+    let stays = |trio: &mut Trio| {
+        trio.says(0, &first);
+        trio.late((CATALOG_GROUP, said(order)), |trio, n| _ = trio.run(n, 2, &[cancel]));
+        trio.nodes[0].0.core().catalog().register().is_member(NodeId(3))
+    };
+    let at = |level| stays(&mut Trio::with(256 << 10, |n| Config { level, ..config(n) }));
+    assert_eq!([37, LEVEL].map(at), [false, true]);
+}
+
+/// How many entries it takes, and what is answered, when thirty clients of each node give an order at once.
+fn crowd(order: impl Fn(u64) -> Args) -> (u64, Vec<String>) {
+    let mut trio = Trio::with(256 << 10, config);
+    trio.says(0, &["ACL SETUSER eve"]);
+    let clients = || (10..100).map(|conn| (conn as usize % 3, conn));
+    for (n, conn) in clients() {
+        trio.ask(n, Request::Open { conn: ConnId(conn), address: "client".into() });
+    }
+    let applied = |trio: &Trio| trio.nodes[0].0.core().groups[&CATALOG_GROUP].machine.applied();
+    let before = applied(&trio);
+    trio.replies.clear();
+    for (n, conn) in clients() {
+        trio.ask(n, Request::Commands { conn: ConnId(conn), commands: vec![order(conn)] });
+    }
+    (0..3000).for_each(|_| trio.turn());
+    (applied(&trio) - before, trio.replies.into_iter().map(|it| it.2).collect())
+}
+
+fn load(version: u64) -> Args {
+    let code =
+        format!("#!lua name=lib\nredis.register_function('f', function() return {version} end)");
+    ["FUNCTION", "LOAD", "REPLACE", &code].into_iter().collect()
+}
+
+#[test]
+fn a_crowd_that_orders_the_same_asks_once() {
+    assert_eq!(crowd(|_| load(1)), (90, vec!["$3 lib".to_owned(); 90]));
+}
+
+/// A client loses once to each other gateway at most, not to each other client.
+#[test]
+fn a_crowd_that_disagrees_takes_turns_by_gateway() {
+    let (entries, replies) = crowd(load);
+    assert!(entries <= (1 + 2 + 3) * 30, "{entries}");
+    assert_eq!(replies, ["$3 lib"; 90]);
+}
+
+#[test]
+fn of_a_crowd_only_one_has_deleted_a_user() {
+    let (_, replies) = crowd(|_| said("ACL DELUSER eve eve"));
+    let count = |reply: &str| replies.iter().filter(|it| *it == reply).count();
+    assert_eq!((count(":1"), count(":0")), (1, 89));
+}
+
+/// Only a gateway's own clients wait behind what it has given up: what it orders by itself is no proof of that.
+#[test]
+fn an_order_of_its_own_gateway_does_not_hide_anothers() {
+    let mut catalog = Catalog::founding(&[1, 2, 3].map(NodeId), &Contract::standard(3));
+    catalog.change(Change::Raise { level: LEVEL });
+    let mut obeys = |gateway, epoch, wanted| {
+        let change = Change::Nodes(NodeChange::Balance { wanted });
+        let session = Some(Session { node: NodeId(gateway), life: 1, sequence: 1, low_water: 0 });
+        let body = Body { session, epoch, operation: Operation::Tick };
+        let (stamp, edition) = (WallClock(1), Edition::NEWEST);
+        catalog.obey(&change, &Proposal { stamp, seed: 0, limit: 0, edition, body }).is_some()
+    };
+    assert!(obeys(2, 1, false) && obeys(1, 2, false) && obeys(1, 2, false));
+    assert!(!obeys(1, 1, true));
+}
+
+/// A new epoch would empty the caches of all clients.
+#[test]
+fn an_order_that_is_refused_begins_no_epoch() {
+    let mut trio = Trio::with(256 << 10, config);
+    trio.says(0, &["FUNCTION FLUSH"]);
+    let before = trio.nodes[0].0.core().catalog().epoch;
+    assert_eq!(trio.run(0, 2, &["FUNCTION DELETE absent"]), "-ERR Library not found");
+    (0..20).for_each(|_| trio.turn());
+    assert_eq!(trio.nodes[0].0.core().catalog().epoch, before);
 }
