@@ -56,7 +56,7 @@
 //! | 35 | a node says that it cannot keep up; a move that meets a drop says so |
 //! | 36 | a node notes and says an election timeout that is longer than usual |
 //! | 37 | entries of the fifteenth edition |
-//! | 38 | the catalog notes operators' orders, and obeys none that a later one has overtaken |
+//! | 38 | entries of the sixteenth; the catalog notes operators' orders, and obeys none that was overtaken |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -90,7 +90,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         31 => Edition::Twelfth,
         32 => Edition::Thirteenth,
         33..=36 => Edition::Fourteenth,
-        _ => Edition::Fifteenth,
+        37 => Edition::Fifteenth,
+        _ => Edition::Sixteenth,
     }
 }
 

@@ -46,6 +46,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Thirteenth => 0x4b,
         Edition::Fourteenth => 0x4c,
         Edition::Fifteenth => 0x4d,
+        Edition::Sixteenth => 0x4e,
     }
 }
 

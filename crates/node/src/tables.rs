@@ -230,7 +230,7 @@ pub(crate) fn discarded(why: &str) -> Reply {
 
 /// As Redis at its `maxmemory`.
 pub(crate) fn out_of_memory(item: &Item) -> Reply {
-    item.refusal("OOM command not allowed when used memory > 'maxmemory'.")
+    item.refusal(data::script::OUT_OF_MEMORY)
 }
 
 fn keys_of(entry: &raft::Entry) -> Vec<Vec<u8>> {

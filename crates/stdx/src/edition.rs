@@ -47,11 +47,13 @@ pub enum Edition {
     Fourteenth,
     /// Level 37: a DROP, an ALTER or a step of a restore that comes late is mostly seen to be so.
     Fifteenth,
+    /// Level 38: at the ceiling of memory a script runs, and is taken back if it would add.
+    Sixteenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 15] = [
+    pub const ALL: [Edition; 16] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -67,9 +69,10 @@ impl Edition {
         Edition::Thirteenth,
         Edition::Fourteenth,
         Edition::Fifteenth,
+        Edition::Sixteenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Fifteenth;
+    pub const NEWEST: Edition = Edition::Sixteenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -128,7 +128,7 @@ impl Db {
         matches!(self.occasion(), Some(Occasion::Savepoint { .. }))
     }
 
-    pub(super) fn is_rehearsed(&self) -> bool {
+    pub(crate) fn is_rehearsed(&self) -> bool {
         matches!(self.occasion(), Some(Occasion::Rehearsal { .. }))
     }
 

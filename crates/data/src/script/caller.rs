@@ -15,6 +15,12 @@ const PUBLISHED: usize = 32 << 20;
 /// Says whether a command may be called.
 pub type Permit<'a> = &'a dyn Fn(&'static Spec, &Args) -> Result<(), Denial>;
 
+/// Says whether a command may add to the state.
+pub type Adds<'a> = &'a dyn Fn(&Spec, &Args) -> bool;
+
+/// What such a command is answered at the ceiling of memory, in Redis' words.
+pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
+
 /// A call that was not allowed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denial {
@@ -43,6 +49,8 @@ impl Budget {
 /// Executes commands, scripts among them, for one user.
 pub struct Caller<'a> {
     pub(super) permit: Permit<'a>,
+    /// If memory is full: a script that makes such a call is taken back, and answers [`OUT_OF_MEMORY`].
+    pub refuses: Option<Adds<'a>>,
     /// `None` if this is no rehearsal.
     pub budget: Option<Budget>,
     /// The commands that publish and, in a rehearsal, those that may write, each with its seed. Executed in this order
@@ -97,7 +105,8 @@ pub fn is_script(args: &Args) -> bool {
 impl<'a> Caller<'a> {
     /// One who has called nothing yet.
     pub fn new(permit: Permit<'a>, budget: Option<Budget>) -> Caller<'a> {
-        Caller { permit, budget, effects: Vec::new(), denials: Vec::new(), published: 0 }
+        let (effects, denials) = (Vec::new(), Vec::new());
+        Caller { permit, refuses: None, budget, effects, denials, published: 0 }
     }
 
     /// As [`crate::execute`].

@@ -18,6 +18,8 @@ pub(super) struct Ending {
     savepoint: Savepoint,
     /// It has met one of our limits, and not caught the error and written on.
     pub(super) is_hindered: bool,
+    /// It was about to add to a memory that is full.
+    pub(super) lacks_room: bool,
 }
 
 #[derive(Debug, Default)]
@@ -51,6 +53,12 @@ impl Ending {
             (Access::Read(_), _) | (_, Savepoint::None) => true,
             (Access::Write(writer), _) => writer.db().is_saved(),
         }
+    }
+
+    /// Whether ending it now would take back all that it wrote: here, or where it is run anew after its rehearsal.
+    pub(super) fn may_be_refused(&self, access: &mut Access<'_, '_>) -> bool {
+        let Access::Write(writer) = access else { return true };
+        writer.db().is_rehearsed() || self.would_leave_nothing(access)
     }
 
     /// Keeps what it did or takes it back, and answers what its client hears.

@@ -16,7 +16,7 @@ mod ending;
 mod library;
 mod redis;
 
-pub use caller::{Budget, Caller, Denial, Permit, is_script, publishes};
+pub use caller::{Adds, Budget, Caller, Denial, OUT_OF_MEMORY, Permit, is_script, publishes};
 pub use library::{Library, dump, restore};
 pub use lua::Cache;
 

@@ -3,7 +3,7 @@
 use super::convert::{error, value};
 use super::ending::Ending;
 use super::library::{Registry, named_length};
-use super::{Access, Budget, Caller, Reach, publishes};
+use super::{Access, Budget, Caller, OUT_OF_MEMORY, Reach, publishes};
 use crate::spec::{Group, Run, Spec, arity_ok_in, keys, lookup};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
@@ -132,7 +132,12 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             caller.spend(steps, 0);
         }
         let reply = reply.unwrap_or_else(|error| self.hinder(error));
-        if self.unready { Reply::Null } else { self.ending.settle(self.access, self.caller, reply) }
+        if self.unready {
+            return Reply::Null;
+        }
+        let lacks_room = self.ending.lacks_room;
+        let reply = self.ending.settle(self.access, self.caller, reply);
+        if lacks_room { Reply::err(OUT_OF_MEMORY) } else { reply }
     }
 
     /// An error that Redis would not have made.
@@ -170,6 +175,13 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if spec.is_write() || publishes {
             if !self.writes {
                 return Err("ERR Write commands are not allowed from read-only scripts.".into());
+            }
+            let refuses = self.caller.as_ref().and_then(|caller| caller.refuses);
+            if refuses.is_some_and(|it| it(spec, args))
+                && self.ending.may_be_refused(&mut self.access)
+            {
+                self.ending.lacks_room = true;
+                return Err(OUT_OF_MEMORY.into());
             }
             self.ending.prepare(&mut self.access, self.caller.as_deref());
         }
@@ -285,6 +297,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         let is_harmless = self.ending.would_leave_nothing(&mut self.access);
         match answer {
             _ if self.unready => Err(Fault::Spent("what it read is being made ready")),
+            _ if self.ending.lacks_room => Err(Fault::Spent("memory is full")),
             _ if budget.is_some_and(Budget::is_spent) => Err(Fault::Spent("it is not rehearsed")),
             // Its parts may be one value, shared; the script would get a copy of each.
             Ok(reply) if reply.weight() > super::LIMITS.bytes => {

@@ -1,6 +1,6 @@
 //! An operator's order that comes late undoes no later one (docs/decisions/2027-01-08-orders.md).
 //!
-//! An order whose outcome is unknown may arrive at any time, and operators repeat theirs through whichever node answers.
+//! An order whose outcome is unknown may arrive at any time, and operators repeat theirs through any node.
 //! So the catalog notes the epoch of the last order about each subject, and one that was given without knowing that
 //! epoch is stale. If its gateway still waits, it learns what it has missed and asks again; if not, nobody does.
 //!

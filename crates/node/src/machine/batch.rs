@@ -2,9 +2,9 @@
 
 use super::{Keys, Replies, Stage};
 use crate::proposal::Item;
-use crate::tables::out_of_memory;
+use crate::tables::{may_add, out_of_memory};
 use crate::user::User;
-use data::script::{Caller, Denial, publishes};
+use data::script::{Caller, Denial, is_script, publishes};
 use data::{Context, Db, Spec, Transaction, Unready};
 use stdx::{Bytes, Edition, Prng};
 use wire::resp::{Args, Reply};
@@ -36,6 +36,11 @@ impl Item {
             [Item::Index, Item::Caller(user), ..] => Some((1, user.as_deref())),
             _ => None,
         }
+    }
+
+    /// Whether it is run though memory is full: many scripts only release a lock, or take from a queue.
+    fn is_tried(&self, edition: Edition) -> bool {
+        edition >= Edition::Sixteenth && matches!(self, Item::Command(args) if is_script(args))
     }
 
     fn effects(effects: Vec<(u64, Args)>, reply: Reply) -> Item {
@@ -173,8 +178,11 @@ impl Keys {
         mut stage: Option<&mut Stage>,
     ) -> Vec<Reply> {
         let (at, user) = Item::caller(items).expect("it has scripts");
-        let permit = permit(user, self.db.edition());
+        let edition = self.db.edition();
+        let permit = permit(user, edition);
+        let adds = |spec: &Spec, args: &Args| may_add(spec, args, edition);
         let mut caller = Caller::new(&permit, stage.as_ref().map(|stage| stage.budget));
+        caller.refuses = full.then_some(&adds);
         let mut replies = Replies::new(items.len(), &self.db);
         for (cx, item) in seeded(cx, items) {
             let begun = replies.list.len() > at + 1;
@@ -182,7 +190,7 @@ impl Keys {
             if replies.full() || begun && enough {
                 break;
             }
-            let reply = match full && item.may_add(self.db.edition()) {
+            let reply = match full && item.may_add(edition) && !item.is_tried(edition) {
                 true => Ok(out_of_memory(item)),
                 false => {
                     item.execute(&mut self.db, cx, |db, cx, args| caller.execute(db, cx, args))

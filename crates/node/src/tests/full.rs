@@ -38,6 +38,66 @@ fn at_the_ceiling_what_adds_is_refused_and_all_else_goes_on() {
     assert_eq!(trio.run(0, 1, &["SET k0 again"]), "+OK", "there is room again");
 }
 
+/// A full cluster at `level` with two jobs, and what it answers to each script and to a look at those after it.
+/// The same whether they are rehearsed or, where values may have to be loaded, go into the log as text.
+fn scripts_at_the_ceiling(level: u16, scripts: &[&str]) -> Vec<String> {
+    let [rehearsed, as_text] = [(0, 1), config(1).misses]
+        .map(|misses| scripts_with(&|n| Config { level, misses, ..ceiling(20_000)(n) }, scripts));
+    assert_eq!(rehearsed, as_text);
+    rehearsed
+}
+
+fn scripts_with(config: &dyn Fn(u64) -> Config, scripts: &[&str]) -> Vec<String> {
+    let mut trio = Trio::with(1 << 20, config);
+    trio.run(0, 1, &["RPUSH jobs a b"]);
+    trio.turns(3_000);
+    fill(&mut trio);
+    let mut run = |script: &&str| {
+        let look = ["LRANGE", "jobs", "0", "-1"].into_iter().collect();
+        trio.run_all(
+            1,
+            ConnId(1),
+            vec![["EVAL", script, "2", "jobs", "k"].into_iter().collect(), look],
+        )
+    };
+    let answers = scripts.iter().map(&mut run).collect();
+    trio.turns(100);
+    let digests = [0, 1, 2].map(|n| trio.group(n).machine.digest());
+    assert_eq!(digests, [digests[0]; 3]);
+    answers
+}
+
+const BOTH_JOBS: &str = "*2 $1 a $1 b";
+
+#[test]
+fn at_the_ceiling_a_script_that_adds_nothing_is_done() {
+    let scripts = ["#!lua flags=no-writes\nreturn 7", "return redis.call('lpop', 'jobs')"];
+    let done = [format!(":7 {BOTH_JOBS}"), "$1 a *1 $1 b".into()];
+    assert_eq!(scripts_at_the_ceiling(crate::LEVEL, &scripts), done);
+    assert_eq!(scripts_at_the_ceiling(37, &scripts), vec![format!("{OOM} {BOTH_JOBS}"); 2]);
+}
+
+/// Redis would let the later ones pass its ceiling, as often as they are called.
+#[test]
+fn and_one_that_would_add_leaves_no_trace() {
+    let scripts = [
+        "redis.call('rpush', 'jobs', 'c')",
+        "redis.call('lpop', 'jobs') redis.call('rpush', 'jobs', 'c')",
+        "redis.call('del', 'jobs') redis.pcall('set', 'k', 'v') return 1",
+        "redis.call('del', 'jobs') pcall(redis.call, 'set', 'k', 'v') return 1",
+        "redis.call('del', 'jobs') xpcall(function() redis.call('incr', 'k') end, tostring) return 1",
+    ];
+    let refused = vec![format!("{OOM} {BOTH_JOBS}"); scripts.len()];
+    assert_eq!(scripts_at_the_ceiling(crate::LEVEL, &scripts), refused);
+}
+
+/// A flush is not taken back, so the script must not be said to have done nothing.
+#[test]
+fn unless_it_has_flushed() {
+    let script = "redis.call('flushdb') return redis.call('rpush', 'jobs', 'c')";
+    assert_eq!(scripts_at_the_ceiling(crate::LEVEL, &[script]), [":1 *1 $1 c"]);
+}
+
 /// Pending entries may be what fills it.
 #[test]
 fn at_the_ceiling_consumers_and_their_groups_can_be_removed() {
