@@ -209,6 +209,8 @@ pub(crate) struct Conn {
     pub(crate) ahead_bytes: usize,
     /// Its last deal was routed by an old catalog.
     pub(crate) was_stale: bool,
+    /// The deadline of its last order that the catalog found stale, and when that was.
+    pub(crate) overtaken: Option<(Instant, Instant)>,
     pub(crate) busy: Option<Busy>,
     /// The first queued command was checked against the newest catalog.
     pub(crate) fresh: bool,

@@ -340,6 +340,7 @@ impl Node {
                 self.load(id, ticket, out);
                 break;
             }
+            let epoch = group.machine.as_catalog().map(|it| it.epoch);
             let (outcome, heard) = group.apply_heard(&entry, &proposal, wants, planted);
             left.spend_work(if group.raft.is_handing_over() { 0 } else { group.machine.work() });
             self.sweep.keep_up_with(group.machine.work());
@@ -360,9 +361,8 @@ impl Node {
                 self.answer_write(now, id, asker, outcome, out);
             }
             self.happened(id, author, heard, out); // Behind the answers, as Redis tells it.
-            if proposal.body.operation.is_about_users() {
-                self.gateway.users_changed = entry.index;
-                self.follow_users(out); // The next entry may make another of that name.
+            if let Some(before) = epoch {
+                self.follow_entry((entry.index, before), &proposal.body.operation, out);
             }
             if asked {
                 self.sum_if_due(id, out);
@@ -370,6 +370,22 @@ impl Node {
         }
         if applied {
             self.applied(now, id, out);
+        }
+    }
+
+    /// The catalog's entry at `index` was applied in the epoch `before`.
+    fn follow_entry(
+        &mut self,
+        (index, before): (u64, u64),
+        by: &Operation,
+        out: &mut Effects<Node>,
+    ) {
+        if by.moves_no_key() {
+            self.keys_stay(before);
+        }
+        if by.is_about_users() {
+            self.gateway.users_changed = index;
+            self.follow_users(out); // The next entry may make another of that name.
         }
     }
 

@@ -274,7 +274,7 @@ impl Machine {
                 Outcome::Done(vec![Reply::ok()])
             }
             (State::Catalog(catalog), Operation::Catalog(change)) => {
-                let done = catalog.obey(change, proposal);
+                let done = catalog.obey(change, proposal, planted);
                 done.map_or(Outcome::Stale(catalog.epoch), |it| Outcome::Done(vec![changed(&it)]))
             }
             (State::Keyspace(keys), Operation::Wait { .. } | Operation::Rewind { .. })

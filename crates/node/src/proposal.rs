@@ -292,6 +292,13 @@ impl Operation {
         matches!(self, Operation::Catalog(change) if matches!(**change, Change::Users { .. } | Change::Amend { .. }))
     }
 
+    /// Whether it begins an epoch of the catalog, if any, in which every key lives where it did.
+    pub(crate) fn moves_no_key(&self) -> bool {
+        use Change::{Amend, Libraries, Settings, Users};
+        let Operation::Catalog(change) = self else { return false };
+        matches!(**change, Users { .. } | Amend { .. } | Libraries { .. } | Settings { .. })
+    }
+
     /// As a leader proposes it that has no memory to spare.
     pub(crate) fn without_room(self) -> Operation {
         // By the oldest edition, in which most may: the entry's own decides what is refused.

@@ -50,7 +50,7 @@ impl Timeouts {
     /// The first step of a life.
     pub(crate) fn begin(&mut self, now: Now, config: &Config) {
         let owed = self.owed(config);
-        if owed > config.election.0 {
+        if owed > config.election.0 && !config.planted.is(Mutant::StandWhileBound) {
             self.bound_until = now.mono + owed;
         }
     }

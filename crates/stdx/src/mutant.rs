@@ -589,6 +589,12 @@ pub enum Mutant {
     OutrunLearner,
     /// node: a write does not wait until its group will ignore one that was given up before.
     OvertakeUnknown,
+    /// node: the catalog obeys an order that was given without knowing the last one about its subject.
+    ObeyLateOrder,
+    /// node: it does not note an order that finds all as it would leave it.
+    SkipIdleOrder,
+    /// node: a replica that is the only voter elects itself within the longer promise of its last life.
+    StandWhileBound,
     /// node: a group is not told that a client who waited is gone.
     LeaveInSilence,
     /// data: each command of a transaction may take as much as one reply can show.

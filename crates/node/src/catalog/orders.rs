@@ -12,7 +12,7 @@ use super::{Catalog, Change, Changed, NodeChange};
 use crate::proposal::{Proposal, Session};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use stdx::NodeId;
+use stdx::{Mutant, NodeId, Planted};
 use wire::wire_struct;
 
 /// A kind of subject, and a hash of its name: so a deleted user costs no memory. Sharing one costs a retry, at worst.
@@ -116,7 +116,12 @@ fn settles(change: &Change, changed: &Changed) -> bool {
 
 impl Catalog {
     /// Applies the change that a `proposal` asks for. `None` if it is stale: nothing was done.
-    pub(crate) fn obey(&mut self, change: &Change, proposal: &Proposal) -> Option<Changed> {
+    pub(crate) fn obey(
+        &mut self,
+        change: &Change,
+        proposal: &Proposal,
+        planted: Planted,
+    ) -> Option<Changed> {
         if self.has_overtaken(change) || self.has_outlived(change, proposal) {
             return None;
         }
@@ -131,12 +136,14 @@ impl Catalog {
             _ => last.without(gateway),
         };
         let newest = slots.iter().filter_map(|it| self.orders.last.get(it)).map(must_know).max();
-        if newest > Some(proposal.body.epoch) && !self.is_so_already(change) {
+        let is_late = newest > Some(proposal.body.epoch) && !planted.is(Mutant::ObeyLateOrder);
+        let is_idle = self.is_so_already(change);
+        if is_late && !is_idle {
             return None;
         }
         let before = self.epoch;
         let changed = self.change(change.clone());
-        if settles(change, &changed) {
+        if settles(change, &changed) && !(is_idle && planted.is(Mutant::SkipIdleOrder)) {
             self.epoch = self.epoch.max(before + 1);
             for slot in slots {
                 let of_others = self.orders.last.get(&slot).map_or(0, |it| it.without(gateway));

@@ -15,6 +15,9 @@ use wire::resp::{Args, Reply};
 const TAKES_LONG: &str =
     "replicas answer, but the request takes longer than it may (ATOLL WITH DEADLINE)";
 
+const OVERTAKEN: &str =
+    "the catalog answers, but other orders about the same subject keep coming first";
+
 /// The time for a request of a client that says no more. It may still read, as `nc -N` does. More likely it has given
 /// up and writes through a new connection, and what waits behind this request must not be done over that.
 const LAST_WORDS: Duration = Duration::from_secs(1);
@@ -144,6 +147,7 @@ impl Node {
         }
         let stale = busy.parts.iter().find_map(|it| it.stale).filter(|_| open.is_none());
         let reason = match stale {
+            _ if self.is_overtaken(now, id, &busy) => OVERTAKEN.into(),
             Some(epoch) => self.why_late(now, &What::Epoch { epoch, fresh: false }, 0, None),
             None => self.why_late(now, &busy.what, group, open.as_ref()),
         };
@@ -164,6 +168,14 @@ impl Node {
             self.fail(id, args, took, &error);
         }
         self.gateway.ready.push_back(id);
+    }
+
+    /// Whether an order has just lost a race (`catalog::orders`), and has not got through since.
+    fn is_overtaken(&self, now: Now, id: ConnId, busy: &Busy) -> bool {
+        let is_open =
+            !matches!(busy.what, What::Decide { .. } | What::Gone { .. } | What::Known { .. });
+        let lost = self.gateway.conns[&id].overtaken.filter(|it| is_open && it.0 == busy.deadline);
+        lost.is_some_and(|(_, at)| now.mono.since(at) < self.config.election.0)
     }
 
     /// What a request was missing, of which a part may have been `open`.

@@ -3,6 +3,7 @@
 use super::tracking::Tracking;
 use super::{Busy, Conn, Muted, Part, What};
 use crate::api::{ConnId, Output};
+use crate::catalog::CATALOG_GROUP;
 use crate::proposal::{Item, Operation, Outcome};
 use crate::state::Node;
 use data::Run;
@@ -169,6 +170,9 @@ impl Node {
         let reads = |args: &Args| {
             data::lookup(args.name()).is_some_and(|spec| matches!(spec.run, Run::Read(_)))
         };
+        if busy.parts[part].group == CATALOG_GROUP {
+            conn.overtaken = Some((busy.deadline, now.mono));
+        }
         let spreads = matches!(busy.what, What::Spread(..));
         if !spreads || busy.parts.len() == 1 || busy.commands.iter().all(reads) {
             busy.what = What::Epoch { epoch, fresh: false };

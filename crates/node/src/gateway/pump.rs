@@ -55,6 +55,7 @@ impl Node {
             ahead: Default::default(),
             ahead_bytes: 0,
             was_stale: false,
+            overtaken: None,
             busy: None,
             fresh: false,
             muted: Default::default(),

@@ -404,6 +404,13 @@ impl Node {
         }
     }
 
+    /// Keys live where they did in the epoch `before`.
+    pub(crate) fn keys_stay(&mut self, before: u64) {
+        if self.gateway.tracked.epoch == before {
+            self.gateway.tracked.epoch = self.catalog().epoch;
+        }
+    }
+
     /// The catalog has changed: a key may live elsewhere now.
     pub(crate) fn follow_keys(&mut self) {
         let epoch = self.catalog().epoch;

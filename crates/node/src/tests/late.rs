@@ -6,8 +6,8 @@ use super::{Trio, config};
 use crate::catalog::{Catalog, Change, NodeChange};
 use crate::contract::Contract;
 use crate::proposal::{Body, Operation, Proposal, Session};
-use crate::{CATALOG_GROUP, Config, ConnId, Content, GroupId, LEVEL, Request};
-use stdx::{Edition, NodeId, WallClock};
+use crate::{CATALOG_GROUP, Config, ConnId, Content, GroupId, LEVEL, Letter, Newcomer, Request};
+use stdx::{Edition, NodeId, Planted, WallClock};
 use wire::resp::Args;
 
 /// The group of the first keyspace that is declared.
@@ -296,13 +296,14 @@ fn an_order_of_its_own_gateway_does_not_hide_anothers() {
         let session = Some(Session { node: NodeId(gateway), life: 1, sequence: 1, low_water: 0 });
         let body = Body { session, epoch, operation: Operation::Tick };
         let (stamp, edition) = (WallClock(1), Edition::NEWEST);
-        catalog.obey(&change, &Proposal { stamp, seed: 0, limit: 0, edition, body }).is_some()
+        let proposal = Proposal { stamp, seed: 0, limit: 0, edition, body };
+        catalog.obey(&change, &proposal, Planted::NONE).is_some()
     };
     assert!(obeys(2, 1, false) && obeys(1, 2, false) && obeys(1, 2, false));
     assert!(!obeys(1, 1, true));
 }
 
-/// A new epoch would empty the caches of all clients.
+/// Applications declare what exists at each start, and a keyspace's new epoch would empty the caches of all clients.
 #[test]
 fn an_order_that_is_refused_begins_no_epoch() {
     let mut trio = Trio::with(256 << 10, config);
@@ -311,4 +312,51 @@ fn an_order_that_is_refused_begins_no_epoch() {
     assert_eq!(trio.run(0, 2, &["FUNCTION DELETE absent"]), "-ERR Library not found");
     (0..20).for_each(|_| trio.turn());
     assert_eq!(trio.nodes[0].0.core().catalog().epoch, before);
+}
+
+/// Nothing is wrong with the catalog's leader.
+#[test]
+fn an_order_that_keeps_losing_says_so() {
+    let mut trio = Trio::with(256 << 10, config);
+    trio.says(0, &["FUNCTION FLUSH"]);
+    let leader = trio.leader(CATALOG_GROUP);
+    let gateway = (leader + 1) % 3;
+    trio.run(gateway, 1, &["ATOLL WITH DEADLINE 100"]);
+    trio.replies.clear();
+    for rival in 10..150 {
+        trio.ask(leader, Request::Open { conn: ConnId(rival), address: "rival".into() });
+        trio.ask(leader, Request::Commands { conn: ConnId(rival), commands: vec![load(rival)] });
+        if rival == 20 {
+            trio.ask(gateway, Request::Commands { conn: ConnId(1), commands: vec![load(0)] });
+        }
+        trio.turn();
+    }
+    let lost = trio.given(gateway, 1);
+    assert!(lost.ends_with("other orders about the same subject keep coming first"), "{lost}");
+    // That is not held against the next.
+    trio.loses = |it| matches!(it, Content::Write { .. });
+    assert!(trio.run(gateway, 1, &["FUNCTION FLUSH"]).contains("does not confirm"));
+}
+
+/// That node is back by then, and the newcomer has given up.
+#[test]
+fn a_join_does_not_replace_a_node_that_is_to_stay() {
+    let stays = |level| {
+        let mut trio = Trio::with(256 << 10, |n| Config { level, ..config(n) });
+        trio.says(0, &["SET a 1"]);
+        trio.turns(1_000);
+        let away = (trio.leader(CATALOG_GROUP) + 2) % 3;
+        let away = NodeId(away as u64 + 1);
+        trio.cut = Some(away);
+        trio.turns(3_000);
+        let heir = Newcomer { replaces: Some(away), ..super::nodes::newcomer(4, 7) };
+        let letter = wire::encode(&Letter::Newcomer(heir));
+        let join = [&b"NODE"[..], b"JOIN", &letter].into_iter().collect();
+        trio.late((CATALOG_GROUP, join), |trio, n| {
+            trio.cut = None;
+            trio.run(n, 2, &[&format!("NODE DECOMMISSION {away} CANCEL")]);
+        });
+        trio.nodes[0].0.core().catalog().register().is_member(away)
+    };
+    assert_eq!([37, LEVEL].map(stays), [false, true]);
 }

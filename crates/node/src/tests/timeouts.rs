@@ -121,7 +121,7 @@ fn a_long_promise_outlives_restarts_with_a_short_timeout() {
 /// The leader has appended the configuration without itself, and does not hear that it is committed.
 #[test]
 fn it_also_binds_a_replica_that_has_just_become_the_only_voter() {
-    only_with(&[Mutant::ForgetLongTimeout], |bug| {
+    only_with(&[Mutant::ForgetLongTimeout, Mutant::StandWhileBound], |bug| {
         let mut cluster = Cluster::leased(bug, LONG);
         cluster.run(0, "KEYSPACE MOVE default TO 1");
         cluster.pass(5_000);

@@ -48,6 +48,46 @@ fn a_client_hears_of_writes_through_other_nodes() {
     assert_eq!(trio.run(0, 1, &["CLIENT TRACKING OFF", "GET a", "SET a 1"]), "+OK _ +OK");
 }
 
+/// Applications give such orders at each start.
+#[test]
+fn users_libraries_and_settings_empty_no_cache() {
+    let mut trio = trio(Planted::NONE);
+    trio.run(0, 1, &["HELLO 3", "CLIENT TRACKING ON", "GET a"]);
+    let orders = [
+        "ACL SETUSER eve",
+        "ACL DELUSER bob",
+        "FUNCTION FLUSH",
+        "CONFIG SET notify-keyspace-events Kg",
+    ];
+    trio.run(1, 1, &orders);
+    trio.turns(100);
+    assert_eq!(trio.given(0, 1), "");
+    assert!(trio.run(1, 1, &["SET a 1"]) == "+OK");
+    trio.turns(100);
+    assert_eq!(trio.given(0, 1), A);
+}
+
+/// A node that was behind applies both in one step.
+#[test]
+fn nor_do_they_hide_a_change_of_keyspaces() {
+    let mut trio = trio(Planted::NONE);
+    let leader = trio.leader(crate::CATALOG_GROUP);
+    let follower = (leader + 1) % 3;
+    trio.run(follower, 1, &["HELLO 3", "CLIENT TRACKING ON", "GET a"]);
+    trio.cut = Some(NodeId(follower as u64 + 1));
+    let orders = ["KEYSPACE ALTER default READS lease DRIFT=500ppm", "FUNCTION FLUSH"];
+    assert!(!trio.run(leader, 1, &orders).contains('-'));
+    assert_eq!(trio.given(follower, 1), "");
+    trio.cut = None;
+    let epoch = |trio: &Trio, n: usize| trio.nodes[n].0.core().catalog().epoch;
+    while epoch(&trio, follower) < epoch(&trio, leader) {
+        assert_eq!(trio.given(follower, 1), "", "for another reason");
+        assert!(trio.now < 60_000_000_000, "it does not catch up");
+        trio.turn();
+    }
+    assert_eq!(trio.given(follower, 1), ALL);
+}
+
 #[test]
 fn modes_say_what_is_told() {
     let mut trio = trio(Planted::NONE);
