@@ -128,8 +128,8 @@ fn parse(words: &[String]) -> Result<Arguments, String> {
                 arguments.worlds = Worlds::named(other).ok_or(format!(
                     "no argument `{other}`; known: --seeds FROM..TO, --jobs N, --minutes N, --mutants, \
                      --quorums, --contracts, --members, --witnesses, --large, --rebuilds, --rot, --misreads, \
-                     --backups, --narrow, --stalls, --sleepy, --starved, --hasty, --queues, --cramped, --crossed, \
-                     --seed N [--lines N]"
+                     --backups, --narrow, --stalls, --sleepy, --starved, --hasty, --queues, --cramped, --orders, \
+                     --ambushed, --crossed, --seed N [--lines N]"
                 ))?;
             }
         }

@@ -137,7 +137,10 @@ impl Run<'_> {
         let Some(link) = &mut it.link else { return };
         let commands = link.commands(&asked);
         let (node, conn) = (link.node, link.conn);
-        for Asked { args, meaning } in asked {
+        for Asked { args, mut meaning } in asked {
+            if let Meaning::Order(order) = &mut meaning {
+                self.orders.give(order, node);
+            }
             let number = self.seen.invoked(it.number, &meaning, now);
             self.seen.through.extend(number.map(|_| node));
             self.world.record(Some(node), || What::Request {
@@ -229,6 +232,7 @@ impl crate::judge::Seen {
             | Meaning::Cut
             | Meaning::Scan
             | Meaning::Archive
+            | Meaning::Order(_)
             | Meaning::Join => {
                 return None;
             }

@@ -23,6 +23,8 @@ pub(crate) struct NodeBoot {
     pub(crate) upgrades: bool,
     /// Each life has the usual election timeout, or a multiple of it.
     pub(crate) uneven: bool,
+    /// Then the first lives all have the longest: only so do long leases come about often.
+    pub(crate) begins_patient: bool,
     /// Whether nodes may crash while they start, and who has, once for each time.
     pub(crate) crashes: bool,
     pub(crate) crashed: Vec<NodeId>,
@@ -93,7 +95,12 @@ impl Boot for NodeBoot {
             config.level = 0;
         }
         if self.uneven && config.level > 0 {
-            let timeout = config.election.0 * *start.rng.fork(u64::MAX - 1).pick(&[1, 2, 4, 4, 4]);
+            let multiples: &[u32] = match start.starts {
+                0 if self.begins_patient => &[4],
+                _ if self.begins_patient => &[1, 1, 4],
+                _ => &[1, 2, 4, 4, 4],
+            };
+            let timeout = config.election.0 * *start.rng.fork(u64::MAX - 1).pick(multiples);
             config = config.patient(timeout);
         }
         if self.roomy.contains(&start.node) {

@@ -1,6 +1,7 @@
 //! What `default` promises in simulated clusters, if not the standard.
 
-use crate::setup::{Options, Setup, Workload};
+use crate::options::Options;
+use crate::setup::{Setup, Workload};
 use node::TablesConfig;
 use node::contract::{Contract, Reads, Replication, TableKind};
 use sim::WorldConfig;

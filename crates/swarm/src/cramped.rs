@@ -1,9 +1,10 @@
 //! Clusters in several zones and with a ceiling of memory, whose operator replaces nodes that are only away.
 
 use crate::moves::now_and_then;
+use crate::options::Options;
 use crate::plan::Request;
 use crate::run::Run;
-use crate::setup::{Draw, Options, Setup, Workload};
+use crate::setup::{Draw, Setup, Workload};
 use sim::Fault;
 use stdx::{Duration, NodeId, Prng};
 

@@ -4,7 +4,8 @@
 //! (docs/decisions/2027-01-08-lives-in-order.md). Here each is there or not as the seed says, and no profile is rarer
 //! than another (Groce et al. 2012, "Swarm Testing").
 
-use crate::setup::{Options, Profile, Workload};
+use crate::options::Options;
+use crate::setup::{Profile, Workload};
 use stdx::Prng;
 
 impl Options {
@@ -38,6 +39,8 @@ impl Options {
             starved: drawn(),
             cramped: drawn(),
             uneven: drawn(),
+            orders: drawn(),
+            ambush: drawn(),
             hasty,
             ..Options::default()
         }

@@ -1,8 +1,9 @@
 //! What an operator asks: that partitions are split, joined and given names, at any time, whatever else goes wrong; and
 //! what goes on beside it.
 
+use crate::options::Options;
 use crate::plan::Request;
-use crate::setup::{Draw, Options, Profile, Setup, Workload};
+use crate::setup::{Draw, Profile, Setup, Workload};
 use crate::workload::{args, keys};
 use node::Sizes;
 use stdx::{Duration, Prng};

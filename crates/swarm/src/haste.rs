@@ -4,6 +4,7 @@
 
 use crate::appends::Place;
 use crate::judge::Seen;
+use crate::orders::Order;
 use crate::plan::Request;
 use crate::run::{Run, Token};
 use crate::workload::args;
@@ -22,6 +23,8 @@ impl Run<'_> {
     /// One who has `asked` with a deadline of its own may not even wait for that; nor a worker for its element.
     pub(crate) fn leave_soon(&mut self, client: usize, asked: &[Args]) {
         let is_hasty = asked.first().is_some_and(|it| it.len() == 4 && it.is(2, "DEADLINE"));
+        // An order that nobody has answered would account for its version for ever.
+        let is_hasty = is_hasty && asked.last().and_then(Order::of).is_none();
         let prng = &mut self.clients[client].prng;
         let is_worker = asked.iter().any(|it| it.is(0, "BLPOP"));
         if is_hasty && prng.chance(1, 4) || is_worker && prng.chance(1, 16) {

@@ -226,6 +226,7 @@ impl Run<'_> {
                 return Ok(());
             }
             Meaning::Archive => return self.archived(reply),
+            Meaning::Order(order) => return self.order_answered(*order, reply),
             Meaning::Join => {
                 self.invited(reply);
                 return Ok(());
@@ -272,6 +273,7 @@ impl Run<'_> {
         match &pending.meaning {
             Meaning::Operation { parts, .. } => self.conclude(pending, outcome(parts, reply)?),
             Meaning::Exec { parts } => self.conclude(pending, executed(parts, reply)?),
+            Meaning::Order(order) => self.order_answered(*order, reply)?,
             _ => {}
         }
         Ok(())

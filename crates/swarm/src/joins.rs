@@ -3,10 +3,11 @@
 //! A world has places for nodes that are not among the founders. One of them is filled when the cluster has invited a
 //! newcomer: it starts there, with its invitation.
 
+use crate::options::Options;
 use crate::plan::Request;
 use crate::report::Verdict;
 use crate::run::Run;
-use crate::setup::{Draw, Options, Setup};
+use crate::setup::{Draw, Setup};
 use crate::workload::args;
 use node::{Address, Detector, Invitation, Letter, Member, Neighbours, Newcomer};
 use stdx::{Duration, NodeId, Prng};

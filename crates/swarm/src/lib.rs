@@ -3,7 +3,7 @@
 //!
 //! | file | what |
 //! | --- | --- |
-//! | `setup` | [`Options`], and what is drawn from the seed; `mix`: of faults |
+//! | `options`, `setup` | [`Options`], and what is drawn from the seed; `mix`: of faults |
 //! | `contracts` | what `default` promises there |
 //! | `pace` | [`Pace`]: what is not drawn, to measure speed by |
 //! | `boot` | nodes, made as the server makes them |
@@ -11,6 +11,7 @@
 //! | `plan` | [`Plan`]: a run as data, drawn from a seed |
 //! | `schedule` | faults whose times belong together |
 //! | `sleep` | nodes that sleep through an election, and wake to reads |
+//! | `ambush` | faults that wait for a node to take a rare step |
 //! | `starve` | nodes that cannot keep up, at a small scale |
 //! | `rot` | bits that flip in logs, and what must follow |
 //! | `salvage` | what is got out of such logs without their nodes |
@@ -22,6 +23,7 @@
 //! | `joins` | the same: nodes that join and leave |
 //! | `cuts`, `scans` | the same: partitions that are split and joined; a SCAN beside it, and what it must meet |
 //! | `backups` | the same: backups and a restore, and what they must hold |
+//! | `orders` | the same: orders that come late, and which of them may take effect |
 //! | `cramped` | zones, a ceiling of memory, nodes that are replaced |
 //! | `crossed` | all those hardships beside each other |
 //! | `meaning` | what that means to the model |
@@ -49,6 +51,7 @@
 #![forbid(unsafe_code)]
 
 mod additions;
+mod ambush;
 mod appends;
 mod ask;
 mod backups;
@@ -75,6 +78,8 @@ mod misreads;
 mod mix;
 pub mod model;
 mod moves;
+mod options;
+mod orders;
 mod pace;
 mod peace;
 mod plan;
@@ -100,10 +105,11 @@ mod workload;
 pub use contracts::{leased, on_disk, parted};
 pub use joins::members;
 pub use meaning::understand;
+pub use options::Options;
 pub use pace::Pace;
 pub use plan::{Plan, Request};
 pub use report::{Counters, REQUIRED, Report, Verdict};
 pub use run::{run_plan, run_plan_telling, run_seed, running};
-pub use setup::{Options, Profile, Setup, Workload};
+pub use setup::{Profile, Setup, Workload};
 pub use shrink::{Shrunk, shrink};
 pub use story::story;

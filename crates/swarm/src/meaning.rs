@@ -2,6 +2,7 @@
 
 use crate::elements;
 use crate::model::{Command, Part};
+use crate::orders::Order;
 use check::Key;
 use stdx::Bytes;
 use wire::resp::Args;
@@ -44,6 +45,8 @@ pub(crate) enum Meaning {
     Archive,
     /// NODE JOIN.
     Join,
+    /// An order about the user or library of `orders`.
+    Order(Order),
 }
 
 /// How far a transaction has come.
@@ -154,6 +157,7 @@ fn alone(args: &Args, before: Option<&Args>, db: u64) -> Result<Meaning, String>
         2 if args.is(0, "GET") && watched.is_some_and(|watch| watch.get(1) == args.get(1)) => {
             Ok(Meaning::WatchedGet { key: known(args.get(1), db) })
         }
+        _ if let Some(order) = Order::of(args) => Ok(Meaning::Order(order)),
         _ => {
             let (parts, expires_ms) = operation(args, db)?;
             Ok(Meaning::Operation { parts, expires_ms })

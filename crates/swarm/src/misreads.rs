@@ -7,9 +7,10 @@
 //! In every second of these worlds disks also seem short of room now and then:
 //! logs are cleaned and writes refused.
 
+use crate::options::Options;
 use crate::report::Verdict;
 use crate::run::Run;
-use crate::setup::{Options, Profile};
+use crate::setup::Profile;
 use node::Request;
 use sim::disk::Fault;
 use sim::{SimDisk, What};

@@ -1,8 +1,9 @@
 //! What an operator asks: that keyspaces move to other nodes, are led by others, or have a replica rebuilt, whatever
 //! else goes wrong.
 
+use crate::options::Options;
 use crate::plan::Request;
-use crate::setup::{Draw, Options, Profile, Workload};
+use crate::setup::{Draw, Profile, Workload};
 use crate::workload::args;
 use sim::Fault;
 use stdx::{Duration, NodeId, Prng};
@@ -70,7 +71,8 @@ pub(crate) fn moves(
         } else {
             let mut to = able.clone();
             prng.shuffle(&mut to);
-            let count = if prng.chance(3, 5) { 3 } else { prng.index(able.len()) + 1 };
+            let is_usual = prng.chance(3, 5) && !draw.setup.ambush;
+            let count = if is_usual { 3 } else { prng.index(able.len()) + 1 };
             // What is split off or rebalanced goes wherever there is room: one replica alone, to a node that is lost.
             to.truncate(count.max(if lost && (draw.cuts || joins) { 3 } else { least }));
             let to: Vec<String> = to.iter().map(ToString::to_string).collect();

@@ -1,7 +1,8 @@
 //! Configurations that are not drawn: what the simulator's own speed is measured by.
 
 use crate::joins::members;
-use crate::setup::{Draw, Options, Profile, Setup, Workload, ms};
+use crate::options::Options;
+use crate::setup::{Draw, Profile, Setup, Workload, ms};
 use node::{Address, Config};
 use sim::{NemesisConfig, WorldConfig};
 use stdx::{Duration, NodeId, WallClock};
@@ -37,6 +38,7 @@ impl Pace {
             length: if steady { ms(60_000) } else { ms(5_000) },
             witness: options.witness,
             uneven: false,
+            ambush: false,
             read_here: false,
             stay_cut: Vec::new(),
         };

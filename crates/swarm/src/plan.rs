@@ -6,8 +6,10 @@ use crate::Workload;
 use crate::cuts::{cuts, scans};
 use crate::joins::joins;
 use crate::moves::{alterations, choices, lasting, moves, rebuilds};
+use crate::options::Options;
+use crate::orders;
 use crate::schedule;
-use crate::setup::{Draw, Options, Profile, Setup};
+use crate::setup::{Draw, Profile, Setup};
 use crate::sleep;
 use crate::starve;
 use crate::workload::Source;
@@ -108,6 +110,11 @@ impl Plan {
             crate::cramped::cramp(&mut draw.setup, &mut prng.fork(16));
             requests.extend(crate::cramped::requests(&draw, &faults, prng.fork(17)));
         }
+        if options.orders {
+            requests.extend(orders::requests(&draw, prng.fork(23)));
+            faults.extend(orders::delays(&draw, prng.fork(24)));
+        }
+        faults.sort_by_key(|(at, _)| *at);
         requests.sort_by_key(|request| request.at);
         Plan { seed, setup: draw.setup, faults, requests }
     }

@@ -1,16 +1,19 @@
 //! One plan: a cluster, its clients, its faults; then peace, and questions.
 
+use crate::ambush::Ambush;
 use crate::backups::{ARCHIVIST, Archivist};
 use crate::boot::NodeBoot;
 use crate::bystanders::Bystanders;
 use crate::client::{Client, Link};
 use crate::engines::Engines;
 use crate::judge::{Finding, Seen};
+use crate::options::Options;
+use crate::orders::Orders;
 use crate::plan::Plan;
 use crate::report::{Counters, Report, Verdict};
 use crate::rot::Rot;
 use crate::scans::Scan;
-use crate::setup::{Options, Profile, Setup, Workload};
+use crate::setup::{Profile, Setup, Workload};
 use crate::shadow::Shadow;
 use crate::watch::Watch;
 use node::Node;
@@ -49,6 +52,8 @@ pub(crate) enum Token {
     Resign(NodeId),
     /// It ends what waits.
     Drain(NodeId),
+    /// Whoever lies in wait has a look.
+    Ambush,
 }
 
 impl Token {
@@ -62,6 +67,7 @@ impl Token {
             Token::Leave(client) => 5 | (client as u64) << 8,
             Token::Resign(node) => 6 | node.0 << 8,
             Token::Drain(node) => 7 | node.0 << 8,
+            Token::Ambush => 8,
         }
     }
 
@@ -75,6 +81,7 @@ impl Token {
             5 => Token::Leave(client),
             6 => Token::Resign(NodeId(token >> 8)),
             7 => Token::Drain(NodeId(token >> 8)),
+            8 => Token::Ambush,
             _ => Token::Patience(client),
         }
     }
@@ -100,6 +107,8 @@ pub(crate) struct Run<'a> {
     pub(crate) vacating: BTreeSet<NodeId>,
     pub(crate) scan: Scan,
     pub(crate) archivist: Archivist,
+    pub(crate) orders: Orders,
+    pub(crate) ambush: Ambush,
     /// The requests of the plan that were made.
     pub(crate) asked: Vec<usize>,
     /// Nodes that the cluster has struck out.
@@ -203,6 +212,7 @@ impl<'a> Run<'a> {
             config: setup.node.clone(),
             log: crate::boot::log_config(plan.seed, &setup),
             uneven: setup.uneven,
+            begins_patient: setup.ambush,
             upgrades: setup.profile == Profile::Upgrades,
             // A copy of a disk that starts until its log has grown is not told from the disk.
             crashes: !matches!(setup.profile, Profile::Calm | Profile::Restored),
@@ -231,6 +241,8 @@ impl<'a> Run<'a> {
             vacating: BTreeSet::new(),
             scan: Scan::default(),
             archivist: Archivist::default(),
+            orders: Orders::default(),
+            ambush: Ambush::new(Prng::new(plan.seed).fork(125)),
             engines: Engines::new(plan.seed, setup.node.planted),
             asked: Vec::new(),
             struck: BTreeSet::new(),
@@ -272,6 +284,9 @@ impl<'a> Run<'a> {
             self.world.schedule(Instant(0) + *at, fault.clone());
         }
         self.plan_stops();
+        if self.setup.ambush {
+            self.lie_in_wait();
+        }
         self.world.at(Instant(0), Token::Tick.pack());
         for client in 0..self.clients.len() {
             self.next_ask(client);
@@ -286,6 +301,7 @@ impl<'a> Run<'a> {
         }
         self.probe()?;
         self.converge()?;
+        self.orders.judge().map_err(Verdict::Unsafe)?;
         self.tie_up()
     }
 
@@ -314,6 +330,7 @@ impl<'a> Run<'a> {
             }
             Event::Down { node, why } => {
                 self.engines.gone(node);
+                self.raise_victim(node);
                 self.let_rot(node);
                 self.try_salvage(node)?;
                 if self.vacating.remove(&node) {
@@ -333,6 +350,7 @@ impl<'a> Run<'a> {
             }
         }
         self.watch_rot()?;
+        self.watch_orders();
         self.watch
             .look(&self.world, (self.load, COMPARE), &mut self.counters)
             .map_err(Verdict::Unsafe)
@@ -374,6 +392,7 @@ impl<'a> Run<'a> {
                     nodes.into_iter().try_for_each(|node| self.scrub(node, self.load))?;
                 }
             }
+            Token::Ambush => self.lie_in_wait(),
             Token::Ask(client) => self.ask(client),
             Token::Probe(client, round) if self.clients[client].round == round => {
                 self.ask_probe(client);

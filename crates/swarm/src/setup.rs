@@ -2,7 +2,7 @@
 
 use crate::joins::members;
 use crate::mix::{mixed, nemesis};
-use crate::pace::Pace;
+use crate::options::Options;
 use crate::schedule::power;
 use node::{Address, Config, TablesConfig};
 use sim::{NemesisConfig, Ntp, Spread, WorldConfig};
@@ -142,132 +142,6 @@ fn weighted<T: Copy>(all: &[T], weight: fn(T) -> u64, prng: &mut Prng) -> T {
     unreachable!("drawn below the sum")
 }
 
-/// What the caller wants of a run; the rest is drawn.
-#[derive(Clone, Copy, Debug)]
-pub struct Options {
-    /// The planted bug; needs the feature `mutants` of `stdx`.
-    pub planted: Planted,
-    /// Whether anything goes wrong at all.
-    pub faults: bool,
-    /// Not drawn, but this.
-    pub workload: Option<Workload>,
-    /// Not drawn, but this.
-    pub profile: Option<Profile>,
-    /// Whether reads of `default` are by lease; not drawn, but this.
-    pub leases: Option<bool>,
-    /// Whether keyspaces move from nodes to nodes; not drawn, but this.
-    pub moves: Option<bool>,
-    /// Whether nodes come and go; not drawn, but this. Only where keyspaces move.
-    pub joins: Option<bool>,
-    /// Whether partitions are split and joined; not drawn, but this.
-    pub cuts: Option<bool>,
-    /// Whether `default` has several partitions; not drawn, but this.
-    pub partitions: Option<bool>,
-    /// Whether each partition of `default` has a replica that is a witness; never drawn.
-    pub witness_replica: bool,
-    /// Whether an operator has replicas rebuilt; never drawn.
-    pub rebuilds: bool,
-    /// Whether one takes backups and restores them; never drawn.
-    pub backups: bool,
-    /// Whether links carry little, beside what else goes wrong; never drawn.
-    pub narrow: bool,
-    /// Whether disks stall together, likewise.
-    pub stalls: bool,
-    /// Whether nodes sleep through elections, likewise.
-    pub sleepy: bool,
-    /// Whether nodes cannot keep up, likewise.
-    pub starved: bool,
-    /// Whether clients set short deadlines, likewise.
-    pub hasty: bool,
-    /// Whether there are zones and a ceiling of memory, likewise.
-    pub cramped: bool,
-    /// Whether each life of a node has an election timeout of its own, likewise.
-    pub uneven: bool,
-    /// Neither cluster nor load is drawn, but this.
-    pub pace: Option<Pace>,
-    /// Whether the onlooker compares each applied entry with what is durable on a majority. Off where a planted
-    /// bug must show in what clients and replicas see.
-    pub witness: bool,
-    /// How many moments of its story to keep; 0 is fastest.
-    pub story: usize,
-}
-
-impl Default for Options {
-    fn default() -> Options {
-        Options {
-            planted: Planted::NONE,
-            faults: true,
-            workload: None,
-            profile: None,
-            leases: None,
-            moves: None,
-            joins: None,
-            cuts: None,
-            partitions: None,
-            witness_replica: false,
-            rebuilds: false,
-            backups: false,
-            narrow: false,
-            stalls: false,
-            sleepy: false,
-            starved: false,
-            hasty: false,
-            cramped: false,
-            uneven: false,
-            pace: None,
-            witness: true,
-            story: 0,
-        }
-    }
-}
-
-impl Options {
-    /// Logs rot. In every third world members and partitions change, and every fourth has a witness.
-    pub fn rot(seed: u64) -> Options {
-        let always = seed.is_multiple_of(3).then_some(true);
-        Options {
-            profile: Some(Profile::Rot),
-            moves: always,
-            joins: always,
-            cuts: always,
-            witness_replica: seed.is_multiple_of(4),
-            ..Options::default()
-        }
-    }
-
-    /// The same worlds, with narrow links and any profile.
-    pub fn narrow(seed: u64) -> Options {
-        Options { profile: None, narrow: true, ..Options::rot(seed) }
-    }
-
-    /// Or with disks that stall together.
-    pub fn stalls(seed: u64) -> Options {
-        Options { profile: None, stalls: true, ..Options::rot(seed) }
-    }
-
-    /// Or with clients that append, and give up soon.
-    pub fn hasty(seed: u64) -> Options {
-        Options {
-            profile: None,
-            hasty: true,
-            workload: Some(Workload::Append),
-            ..Options::rot(seed)
-        }
-    }
-
-    /// Or with workers; in every fifth, replicas are rebuilt.
-    pub fn queues(seed: u64) -> Options {
-        let (workload, rebuilds) = (Some(Workload::Queues), seed % 5 == 4);
-        Options { profile: None, workload, rebuilds, ..Options::rot(seed) }
-    }
-
-    /// Or with backups; in every third world partitions change though members do not.
-    pub fn backups(seed: u64) -> Options {
-        let cuts = (seed % 3 < 2).then_some(true);
-        Options { profile: None, backups: true, cuts, ..Options::rot(seed) }
-    }
-}
-
 /// A run's constants.
 #[derive(Clone, Debug)]
 pub struct Setup {
@@ -287,6 +161,8 @@ pub struct Setup {
     pub witness: bool,
     /// [`Options::uneven`].
     pub uneven: bool,
+    /// [`Options::ambush`].
+    pub ambush: bool,
     /// Whether every second client sends READONLY first: replicas of its node answer what it reads.
     pub read_here: bool,
     /// Links that are cut, from the first node to the second, when all else is healed: progress is demanded all the
@@ -354,6 +230,8 @@ impl Draw {
             // What was durable on a disk that is gone is durable no more.
             witness: options.witness && profile != Profile::Restored,
             uneven: options.uneven,
+            // A copy of a disk that starts again and again is not told from the disk.
+            ambush: options.ambush && profile != Profile::Restored,
             read_here: reads.chance(1, 3),
             stay_cut: Vec::new(),
         };

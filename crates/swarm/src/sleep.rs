@@ -5,8 +5,9 @@
 //! new term stands before any read that could be stale; a real one reads its sockets in any order. And its clients
 //! asked as it fell asleep, when nothing had been written without it.
 
+use crate::options::Options;
 use crate::plan::Request;
-use crate::setup::{Draw, Options, Profile, ms};
+use crate::setup::{Draw, Profile, ms};
 use crate::workload::Source;
 use sim::Fault;
 use stdx::{Duration, NodeId, Prng};

@@ -3,9 +3,10 @@
 //! On real machines that takes thousands of groups, far more than a run has time for. So the scale is changed, as by
 //! FoundationDB's knobs (Zhou et al. 2021, section 4): a turn takes a few inputs, and a few groups are a crowd.
 
+use crate::options::Options;
 use crate::plan::Request;
 use crate::run::Run;
-use crate::setup::{Options, Profile, Setup, ms};
+use crate::setup::{Profile, Setup, ms};
 use sim::{Fault, Spread};
 use stdx::{Duration, NodeId, Prng};
 

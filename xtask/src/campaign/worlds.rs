@@ -39,6 +39,10 @@ pub(super) enum Worlds {
     Queues,
     /// Zones, a ceiling of memory, nodes that are replaced.
     Cramped,
+    /// Operators give orders that come late.
+    Orders,
+    /// Nodes are struck just as they take a rare step.
+    Ambushed,
     /// Several of those at once, under any profile.
     Crossed,
     /// Keyspaces over quorums.
@@ -46,7 +50,7 @@ pub(super) enum Worlds {
 }
 
 impl Worlds {
-    const NAMED: [(Worlds, &str); 16] = [
+    const NAMED: [(Worlds, &str); 18] = [
         (Worlds::Members, "--members"),
         (Worlds::Witnesses, "--witnesses"),
         (Worlds::Large, "--large"),
@@ -61,6 +65,8 @@ impl Worlds {
         (Worlds::Hasty, "--hasty"),
         (Worlds::Queues, "--queues"),
         (Worlds::Cramped, "--cramped"),
+        (Worlds::Orders, "--orders"),
+        (Worlds::Ambushed, "--ambushed"),
         (Worlds::Crossed, "--crossed"),
         (Worlds::Quorums, "--quorums"),
     ];
@@ -84,6 +90,8 @@ impl Worlds {
             Worlds::Hasty => return Options::hasty(seed),
             Worlds::Queues => return Options::queues(seed),
             Worlds::Cramped => return Options::cramped(seed),
+            Worlds::Orders => return Options::orders(seed),
+            Worlds::Ambushed => return Options::ambushed(seed),
             Worlds::Crossed => return Options::crossed(seed),
             Worlds::Backups => return Options::backups(seed),
             _ => {}
@@ -147,11 +155,17 @@ impl Worlds {
                 [&MEMBERS[..], &["answered unblocked", "copies invalidated"]].concat()
             }
             Worlds::Cramped => [&MEMBERS[..], &["answered no memory", "nodes replaced"]].concat(),
+            Worlds::Orders => {
+                [&MEMBERS[..], &["orders obeyed", "orders of unknown outcome"]].concat()
+            }
+            Worlds::Ambushed => [&MEMBERS[..], &["ambushes"]].concat(),
             Worlds::Narrow => [&MEMBERS[..], &["snapshots installed"]].concat(),
             Worlds::Crossed => {
                 use Worlds::*;
-                let all =
-                    [Witnesses, Rebuilds, Rot, Misreads, Backups, Stalls, Starved, Queues, Cramped];
+                let all = [
+                    Witnesses, Rebuilds, Rot, Misreads, Backups, Stalls, Starved, Queues, Cramped,
+                    Orders, Ambushed,
+                ];
                 all.into_iter().flat_map(Worlds::required).collect()
             }
             Worlds::Quorums => quorums::REQUIRED.to_vec(),

@@ -88,6 +88,7 @@ fn run_line(setup: &Setup) -> RunLine {
         length: Span(setup.length),
         witness: setup.witness,
         uneven: setup.uneven,
+        ambush: setup.ambush,
         read_here: setup.read_here,
         stay_cut: setup.stay_cut.iter().map(|(from, to)| (from.0, to.0)).collect(),
     }
@@ -337,7 +338,8 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         planted: Planted::NONE,
     };
     let (profile, workload, length) = (run.profile.0, run.workload.0, run.length.0);
-    let (segment_bytes, &RunLine { witness, uneven, read_here, .. }) = (disks.segment_bytes, run);
+    let (segment_bytes, &RunLine { witness, uneven, ambush, read_here, .. }) =
+        (disks.segment_bytes, run);
     let stay_cut = run.stay_cut.iter().map(|(from, to)| (NodeId(*from), NodeId(*to))).collect();
     Setup {
         profile,
@@ -348,6 +350,7 @@ fn made(run: &RunLine, net: &Network, disks: &Disks, clocks: &Clocks, nodes: &No
         length,
         witness,
         uneven,
+        ambush,
         read_here,
         stay_cut,
     }

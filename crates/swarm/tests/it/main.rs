@@ -1,6 +1,7 @@
 //! Whole clusters in the simulator: seeds that must pass, and planted bugs that must not.
 #![expect(clippy::print_stdout, reason = "a story and a table are for whoever asked for them")]
 
+mod ambush;
 mod backups;
 mod clocks;
 mod collections;
@@ -12,6 +13,7 @@ mod explore;
 mod haste;
 mod mutants;
 mod narrow;
+mod orders;
 mod promises;
 mod queues;
 mod quorums;

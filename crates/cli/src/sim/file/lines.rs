@@ -15,6 +15,8 @@ pub(super) struct RunLine {
     pub(super) witness: bool,
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub(super) uneven: bool,
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub(super) ambush: bool,
     /// Whether every second client lets replicas of its node answer its reads.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub(super) read_here: bool,
