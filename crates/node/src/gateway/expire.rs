@@ -15,8 +15,7 @@ use wire::resp::{Args, Reply};
 const TAKES_LONG: &str =
     "replicas answer, but the request takes longer than it may (ATOLL WITH DEADLINE)";
 
-const OVERTAKEN: &str =
-    "the catalog answers, but other orders about the same subject keep coming first";
+const OVERTAKEN: &str = "another order about the same subject came first, and the time ran out";
 
 /// The time for a request of a client that says no more. It may still read, as `nc -N` does. More likely it has given
 /// up and writes through a new connection, and what waits behind this request must not be done over that.

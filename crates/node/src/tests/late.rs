@@ -332,7 +332,7 @@ fn an_order_that_keeps_losing_says_so() {
         trio.turn();
     }
     let lost = trio.given(gateway, 1);
-    assert!(lost.ends_with("other orders about the same subject keep coming first"), "{lost}");
+    assert!(lost.contains("another order about the same subject came first"), "{lost}");
     // That is not held against the next.
     trio.loses = |it| matches!(it, Content::Write { .. });
     assert!(trio.run(gateway, 1, &["FUNCTION FLUSH"]).contains("does not confirm"));
