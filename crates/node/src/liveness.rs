@@ -222,6 +222,13 @@ impl Node {
         self.standing(node).is_some_and(|standing| !standing.may_live())
     }
 
+    /// The same, or nothing was heard of it lately where there is no gossip: a founder that fails early keeps the
+    /// cluster at level 0. Only leaders are watched for falling silent.
+    pub(crate) fn seems_lost(&self, node: NodeId) -> bool {
+        let now = Now { mono: self.liveness.stepped, ..Now::default() };
+        self.is_dead(node) || self.level == 0 && !self.alive.is_heard(now, node, self.lately())
+    }
+
     /// Whether it is known to hear as well as to speak. Only SWIM asks.
     pub(crate) fn is_responsive(&self, node: NodeId) -> bool {
         self.config.detector == Detector::Swim && self.standing(node) == Some(Standing::Alive)

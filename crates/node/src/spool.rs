@@ -168,9 +168,8 @@ impl Node {
 
     /// Whether there are followers that need a group's spool, and all of them are given up.
     pub(crate) fn spools_for_the_dead(&self, group: &Group) -> bool {
-        // A founder that never spoke keeps the cluster at level 0, where no gossip gives it up.
-        let is_lost = |node| self.is_dead(node) || self.level == 0 && self.alive.is_silent(node);
-        let is_dead = |replica| group.info.keyspace.node_of(replica).is_none_or(is_lost);
+        let is_dead =
+            |replica| group.info.keyspace.node_of(replica).is_none_or(|it| self.seems_lost(it));
         let mut behind = group.raft.left_behind().peekable();
         behind.peek().is_some() && behind.all(is_dead)
     }

@@ -3,6 +3,7 @@
 use super::route::is_coming;
 use super::{Busy, Counters, Op, What};
 use crate::api::ConnId;
+use crate::catalog::CATALOG_GROUP;
 use crate::group::Group;
 use crate::message::GroupId;
 use crate::quorum::Fate;
@@ -188,6 +189,9 @@ impl Node {
             (What::Refresh, _) if self.awaits_news(now) => {
                 "this node has just started, and asks the catalog what it has missed".into()
             }
+            (What::Level(level), _) if self.groups[&CATALOG_GROUP].hears_leader(now) => format!(
+                "the cluster has yet to reach feature level {level}: the catalog's leader must hear every node speak it"
+            ),
             // A declaration asks others for keys that it would hide: one of them keeps it waiting.
             (What::Decide { .. }, _) => self.no_quorum(now, self.silent(now).unwrap_or(group)),
             (What::Epoch { .. }, _) if catalog.iter().any(|it| is_coming(catalog, it)) => {
@@ -247,7 +251,7 @@ impl Node {
         if self.catalog().is_past(group) {
             return "the partition has ended meanwhile, by a drop or a merge".into();
         }
-        let name = if group == crate::catalog::CATALOG_GROUP {
+        let name = if group == CATALOG_GROUP {
             "catalog"
         } else {
             let served = self.quorums.members.get(&group).map(|it| &it.info.keyspace.name);

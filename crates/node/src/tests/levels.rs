@@ -43,6 +43,38 @@ fn features_wait_for_the_last_node() {
     assert_eq!((told, trio.stops.len()), (None, 0), "an old node heard what it does not know");
 }
 
+/// Seed 9601665 of `--crossed` at e0e1ed80: its spool was kept, as for one that lives.
+#[test]
+fn a_follower_that_fails_at_level_0_seems_lost() {
+    let mut trio = Trio::with(256 << 10, config);
+    trio.loses = |it| matches!(it, crate::Content::Applying { .. });
+    assert_eq!(trio.run(0, 1, &["SET a 1"]), "+OK");
+    trio.turns(3_000);
+    let leaders = [crate::DEFAULT_GROUP, crate::CATALOG_GROUP].map(|group| trio.leader(group));
+    let follower = NodeId((0..3).find(|n| !leaders.contains(n)).unwrap() as u64 + 1);
+    let seems_lost = |trio: &Trio| trio.nodes[leaders[0]].0.core().seems_lost(follower);
+    assert!(!seems_lost(&trio));
+    trio.cut = Some(follower);
+    trio.turns(3_000);
+    assert_eq!((trio.levels(), seems_lost(&trio)), (vec![0; 3], true));
+}
+
+/// In the same seed the catalog's leader was blamed.
+#[test]
+fn a_command_that_waits_for_a_level_in_vain_says_so() {
+    let mut trio = Trio::with(256 << 10, config);
+    trio.loses = |it| {
+        let crate::Content::Raft { group: crate::CATALOG_GROUP, message, .. } = it else {
+            return false;
+        };
+        matches!(message, raft::Message::Append { .. })
+    };
+    trio.turns(3_000);
+    let follower = (trio.leader(crate::CATALOG_GROUP) + 1) % 3;
+    let late = trio.run(follower, 1, &["ACL SETUSER eve"]);
+    assert!(late.starts_with("-CLUSTERDOWN the cluster has yet to reach feature level"), "{late}");
+}
+
 /// That release could not read notes, and its next life would seem to have lost what was vouched for.
 #[test]
 fn a_log_that_may_go_back_to_release_0_1_is_not_vouched_for() {
