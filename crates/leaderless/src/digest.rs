@@ -21,6 +21,7 @@ impl Leaderless {
             into.write(&wire::encode(&hint.owed));
         }
         (self.counter.given, self.counter.written, &self.silent).hash(into);
+        self.counter.waiting().for_each(|context| context.hash(into));
         (&self.config.owners, self.config.learner, &self.met, &self.guests).hash(into);
         for (_, operation) in self.operations.iter() {
             (operation.context, &operation.asked).hash(into);

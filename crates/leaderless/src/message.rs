@@ -394,6 +394,8 @@ pub enum Failure {
     Siblings(usize),
     /// Replicas answered, but they have not seen all that the client has. Nothing was written.
     Behind,
+    /// The disk here has not synced in time, so the write has no dot. Nothing was written.
+    Stalled,
 }
 
 /// What must outlive a crash.

@@ -77,6 +77,8 @@ pub(crate) enum Timer {
     Sweep,
     /// More keys are cleaned up.
     Clean,
+    /// A write has waited too long for its dot.
+    Dots,
 }
 
 /// Why an input changed nothing.

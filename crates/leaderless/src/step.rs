@@ -173,6 +173,7 @@ impl Leaderless {
                 Timer::Handoff => self.hand_off(now, out),
                 Timer::Sweep => self.sweep_due(now, out),
                 Timer::Clean => self.go_on_cleaning(now, out),
+                Timer::Dots => self.give_up_waiting(now, out),
             }
         }
     }

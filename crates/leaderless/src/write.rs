@@ -100,7 +100,7 @@ impl Leaderless {
         }
         // Only now: a dot that names no write is a gap in every clock.
         let Some(dot) = self.next_dot() else {
-            return self.wait_for_dot((context, place, wish, known.clone()), out);
+            return self.wait_for_dot(now, (context, place, wish, known.clone()), out);
         };
         self.reserve_in_time(out);
         let stamp = self.stamp.tick(now.wall);

@@ -201,6 +201,7 @@ impl Language for Words {
                 Failure::Unknown { have, need } => format!("unknown: {have} of {need} have it"),
                 Failure::Siblings(count) => format!("refused: {count} siblings"),
                 Failure::Behind => "failed: all are behind".into(),
+                Failure::Stalled => "failed: the disk does not sync".into(),
             },
         }
     }

@@ -110,6 +110,9 @@ pub(super) fn sorry(name: &str, key: &[u8], failure: Failure) -> Reply {
             "UNKNOWN outcome: of keyspace {name} {have} replicas have said that they have the write, {need} must; \
              it may last or not"
         )),
+        Failure::Stalled => Reply::err(format!(
+            "CLUSTERDOWN the disk of this node does not sync: write to keyspace {name} through another"
+        )),
         Failure::Siblings(count) => siblings(key, count),
         Failure::Behind => Reply::err(format!(
             "BEHIND keyspace {name}: no replica that answers has seen all that the client has, or is as new as \

@@ -145,6 +145,22 @@ fn a_replica_whose_disk_hangs_takes_only_so_much() {
     }
 }
 
+/// It has no dots yet. Stamped when the disk was back, the write beat what others had written long after it.
+#[test]
+fn a_write_does_not_wait_for_ever_for_its_dot() {
+    let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2")]);
+    trio.stuck = Some(2);
+    let said = trio.run(2, 1, &["SET a:k old"]);
+    trio.turns(10_000);
+    assert_eq!(trio.run(0, 1, &["SET a:k new"]), "+OK");
+    trio.turns(1_000);
+    trio.unstick();
+    trio.turns(3_000);
+    assert_eq!(trio.run(0, 1, &["GET a:k"]), "$3 new");
+    assert!(said.starts_with("-CLUSTERDOWN the disk of this node does not sync"), "{said}");
+    assert_eq!(trio.run(2, 1, &["SET a:k newer"]), "+OK");
+}
+
 /// Node 3 gets no writes, and catches up with nothing.
 fn starved(content: &Content) -> bool {
     use leaderless::Message::{Fetched, Store};
