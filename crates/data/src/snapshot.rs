@@ -9,7 +9,7 @@ use crate::entry::{Entry, PART};
 use crate::store::Store;
 use crate::value::Encoded;
 use std::collections::VecDeque;
-use stdx::Bytes;
+use stdx::{Bytes, Edition};
 use storage::{Lookup, Table};
 use wire::{Reader, Wire, WireError, decode_all};
 
@@ -171,11 +171,15 @@ impl Db {
     /// Adds what a chunk holds to a fresh state. Damaged chunks are refused; what was added before the damage
     /// stays, so the state must then be thrown away.
     pub fn load_chunk(&mut self, chunk: &[u8]) -> Result<(), WireError> {
-        entries(chunk)?.try_for_each(|part| self.load(part?))
+        entries(chunk)?.try_for_each(|part| self.load(part?, false))
     }
 
-    fn load(&mut self, part: Part) -> Result<(), WireError> {
+    fn load(&mut self, part: Part, may_be_forged: bool) -> Result<(), WireError> {
+        let came_in_parts = self.is_assembling();
         let Some((key, entry)) = self.assemble(part)? else { return Ok(()) };
+        if may_be_forged && !entry.value.is_sound(came_in_parts) {
+            return Err(WireError::Invalid("value whose parts do not agree"));
+        }
         if self.append(key, entry) { Ok(()) } else { Err(WireError::Invalid("key given twice")) }
     }
 
@@ -217,10 +221,10 @@ impl Db {
 
     /// Adds a part of another log's state, as if it had been written at `index` of this one: its indexes name
     /// entries that this log does not have, and a later write at an index below them would look like none. The
-    /// number of writes and the expiry stay.
+    /// number of writes and the expiry stay. It comes from a client, so it may be anything.
     pub fn adopt(&mut self, part: Part, index: u64) -> Result<(), WireError> {
         let entry = Entry { created: index, modified: index, ..part.entry };
-        self.load(Part { entry, ..part })
+        self.load(Part { entry, ..part }, self.edition() >= Edition::Seventeenth)
     }
 }
 

@@ -127,6 +127,12 @@ impl Node {
         id == CATALOG_GROUP && self.damaged.contains_key(&id)
     }
 
+    /// A core that has halted never hears that it was deposed.
+    pub(crate) fn leads_catalog(&self) -> bool {
+        let leads = self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading());
+        leads && !self.halted(CATALOG_GROUP)
+    }
+
     /// Whether a damaged replica accounts for damage under these tags.
     pub(crate) fn claims(&self, groups: &Groups) -> bool {
         self.damaged.keys().any(|id| groups.covers(tag(*id)))

@@ -57,12 +57,13 @@
 //! | 36 | a node notes and says an election timeout that is longer than usual |
 //! | 37 | entries of the fifteenth edition |
 //! | 38 | entries of the sixteenth; the catalog notes operators' orders, and obeys none that was overtaken |
+//! | 39 | entries of the seventeenth |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
 
 use crate::api::Output;
-use crate::catalog::{CATALOG_GROUP, Change, Registered, Standing};
+use crate::catalog::{Change, Registered, Standing};
 use crate::contract::{Contract, Reads, TableKind, default_replicas};
 use crate::message::{Content, GroupId, Packet};
 use crate::peers::ALIVE;
@@ -71,7 +72,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 38;
+pub const LEVEL: u16 = 39;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -91,7 +92,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         32 => Edition::Thirteenth,
         33..=36 => Edition::Fourteenth,
         37 => Edition::Fifteenth,
-        _ => Edition::Sixteenth,
+        38 => Edition::Sixteenth,
+        _ => Edition::Seventeenth,
     }
 }
 
@@ -329,7 +331,7 @@ impl Node {
 
     /// On the catalog's leader: raises the level to what all members speak.
     pub(crate) fn raise_level(&mut self, now: Now, out: &mut Effects<Node>) {
-        if !self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading()) {
+        if !self.leads_catalog() {
             return;
         }
         let common = self.started().map(|node| self.level_of(now, node)).min().unwrap_or(0);

@@ -256,8 +256,7 @@ impl Node {
         }
         let (next, done) = self.next_members(now);
         let restful = self.catalog().register().is_restful();
-        let leading = self.groups[&CATALOG_GROUP].raft.is_leading();
-        let steward = leading && (!restful || self.config.replace_after.is_some());
+        let steward = self.leads_catalog() && (!restful || self.config.replace_after.is_some());
         self.timers.set(Timer::Nodes, (!done || steward).then_some(again));
         if steward {
             self.next_step(now, out);
@@ -345,7 +344,7 @@ impl Node {
     /// Who should be in the catalog's group next, if this node leads it; and whether there is nothing left to do.
     fn next_members(&self, now: Now) -> (Option<Members>, bool) {
         let group = &self.groups[&CATALOG_GROUP];
-        if !group.raft.is_leading() || self.level < crate::level::NODES.0 {
+        if !self.leads_catalog() || self.level < crate::level::NODES.0 {
             return (None, true);
         }
         let register = self.catalog().register();

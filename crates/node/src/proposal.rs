@@ -47,6 +47,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Fourteenth => 0x4c,
         Edition::Fifteenth => 0x4d,
         Edition::Sixteenth => 0x4e,
+        Edition::Seventeenth => 0x4f,
     }
 }
 

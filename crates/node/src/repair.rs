@@ -37,7 +37,7 @@ impl Node {
         self.give_up_dropped(now, out);
         let group = &self.groups[&CATALOG_GROUP];
         let replicas = self.unreported();
-        let repairs = group.raft.is_leading() && !self.catalog().damaged().is_empty();
+        let repairs = self.leads_catalog() && !self.catalog().damaged().is_empty();
         let again = repairs || !replicas.is_empty() || !self.closing_until.is_empty();
         self.timers.set(Timer::Repair, again.then(|| now.mono + self.config.usual_election().1));
         if let Some(leader) = group.leader_node().filter(|_| !replicas.is_empty()) {

@@ -7,7 +7,7 @@
 
 use crate::catalog::{CATALOG_GROUP, Change, Cut, Keyspace};
 use crate::contract::PartitionBy;
-use crate::gateway::Owner;
+use crate::gateway::{Op, Owner};
 use crate::heat::{Heat, group_keys, middle};
 use crate::message::GroupId;
 use crate::proposal::{Operation, Outcome};
@@ -145,8 +145,7 @@ impl Node {
 
     /// On the catalog's leader: begins a round of surveys, if there is anything to split or merge by itself.
     pub(crate) fn watch_sizes(&mut self, now: Now, out: &mut Effects<Node>) {
-        let leading = self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading());
-        let wanted = self.config.sizes != Sizes::default() && leading;
+        let wanted = self.config.sizes != Sizes::default() && self.leads_catalog();
         self.timers.set(Timer::Sizes, wanted.then(|| now.mono + self.config.heartbeat * 20));
         let asked = self.gateway.surveys.asked;
         let is_recent = |(_, _, since)| now.mono.since(since) < self.config.request_timeout;
@@ -196,7 +195,10 @@ impl Node {
         }
         self.tell_unsplit(group, out);
         let cut = self.resized(group).map(|(name, cut)| Change::Cut { name, cut });
+        // Such a request has no deadline, and a catalog that cannot commit would get one more each round.
+        let is_cut = |op: &Op| op.owner == Owner::Nobody && op.group == CATALOG_GROUP;
         if let Some(cut) = cut.filter(|cut| self.foresee(now, cut.clone()).is_ok())
+            && !self.gateway.ops.values().any(is_cut)
             && !self.is_stalled(now, CATALOG_GROUP)
             && !self.disks.is_any_short()
         {

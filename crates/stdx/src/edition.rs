@@ -49,11 +49,14 @@ pub enum Edition {
     Fifteenth,
     /// Level 38: at the ceiling of memory a script runs, and is taken back if it would add.
     Sixteenth,
+    /// Level 39: a piece of a split or merge that comes late does not bring its time along; a restore refuses
+    /// values whose parts do not agree.
+    Seventeenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 16] = [
+    pub const ALL: [Edition; 17] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -70,9 +73,10 @@ impl Edition {
         Edition::Fourteenth,
         Edition::Fifteenth,
         Edition::Sixteenth,
+        Edition::Seventeenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Sixteenth;
+    pub const NEWEST: Edition = Edition::Seventeenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -3,7 +3,7 @@
 use super::{args, at, run};
 use crate::{Db, Stream, execute};
 use std::collections::BTreeMap;
-use stdx::{Mutant, Planted, Prng};
+use stdx::{Edition, Mutant, Planted, Prng};
 use wire::resp::Reply;
 use wire::{decode_all, encode};
 
@@ -202,6 +202,72 @@ fn damaged_streams_are_refused_or_whole() {
         }
     }
     assert!(taken > 100, "{taken} were streams");
+}
+
+/// A restore of them used to be taken, and no snapshot with that key could be read.
+#[test]
+fn forged_values_are_not_restored() {
+    let field_twice = &b"\x02\x01\x03a:h\x02\x01\x02\x01\x00\x01\x01f\x01v\x01\x01\x01\x00\
+                         \x03a:h\x01\x01\x02\x01\x00\x01\x01f\x01v\x01\x01\x01\x00"[..];
+    let no_head = b"\x02\x01\x03a:s\x01\x01\x06\x01\x01\x01\x08\x01g\x00\x00\x01u\x00\x00\x01\x00\x01\x01\x01\x00";
+    for chunk in [field_twice, no_head] {
+        assert!(
+            restored(chunk, Edition::Sixteenth).is_some(),
+            "logs are replayed as they were applied"
+        );
+        assert!(restored(chunk, Edition::NEWEST).is_none());
+    }
+}
+
+fn restored(chunk: &[u8], edition: Edition) -> Option<Db> {
+    let mut db = Db::default();
+    db.begin(edition);
+    crate::entries(chunk).ok()?.try_for_each(|part| db.adopt(part?, 1)).ok()?;
+    (!db.is_assembling()).then_some(db)
+}
+
+#[test]
+fn whatever_is_restored_can_be_changed_and_read_again() {
+    let mut db = Db::default();
+    let lines = [
+        "xadd s 1-1 f v",
+        "xadd s 5-0 f v",
+        "xgroup create s g 0",
+        "xreadgroup group g u count 1 streams s >",
+        "xreadgroup group g w count 1 streams s >",
+        "hset h a 1 b 2 c 3",
+        "sadd i 1 2 3",
+        "sadd t a b c",
+        "zadd z 1 a 2 b 2 c",
+        "rpush l a b c",
+    ];
+    (1..).zip(lines).for_each(|(index, line)| drop(execute(&mut db, at(7, index), &args(line))));
+    let mut taken = 0;
+    for max_bytes in [1, 40, 1 << 10] {
+        db.freeze();
+        let mut whole = Db::empty_chunk();
+        while let Some(chunk) = db.chunk(max_bytes).ready() {
+            whole.extend(&chunk[Db::empty_chunk().len()..]);
+        }
+        db.thaw();
+        assert!(restored(&whole, Edition::NEWEST).is_some());
+        for seed in 0..10_000 {
+            let (mut prng, mut chunk) = (Prng::new(seed), whole.clone());
+            let place = prng.index(chunk.len());
+            chunk[place] =
+                if seed % 2 == 0 { prng.below(256) as u8 } else { whole[prng.index(whole.len())] };
+            let Some(mut db) = restored(&chunk, Edition::NEWEST) else { continue };
+            taken += 1;
+            let more = ["xinfo groups s", "xreadgroup group g u streams s 0", "xadd s * f v"];
+            more.iter()
+                .chain(&lines)
+                .for_each(|line| drop(execute(&mut db, at(9, 2), &args(line))));
+            db.check_all();
+            db.freeze();
+            Db::default().load_chunk(&db.chunk(1 << 20).ready().unwrap()).expect("its snapshot");
+        }
+    }
+    assert!(taken > 1_000, "{taken}");
 }
 
 /// A stream without entries keeps its key and its last id; a command that fails makes none.

@@ -85,6 +85,19 @@ impl Value {
         sum.encode(out);
     }
 
+    /// What no part can show by itself. Where this fails, the value could be written and not be read again.
+    pub(crate) fn is_sound(&self, came_in_parts: bool) -> bool {
+        let Value::Collection(collection) = self else { return true };
+        match &**collection {
+            Collection::Stream(stream) => stream.is_sound(),
+            // Small ones have no order by which `extend` would have noticed.
+            _ if came_in_parts && collection.kept_digest().is_none() => {
+                wire::decode_all::<Value>(&wire::encode(self)).is_ok()
+            }
+            _ => true,
+        }
+    }
+
     /// Adds the elements of a further part.
     pub(crate) fn extend(&mut self, part: &Value) -> Result<(), WireError> {
         if self.form() != part.form() {

@@ -182,17 +182,21 @@ impl Stream {
         fits
     }
 
+    /// Whether records that each stand in their place make a stream: it has a head, and no entry beyond its last id.
+    pub(crate) fn is_sound(&self) -> bool {
+        self.records.get(0)[0] == HEAD
+            && self.ends().is_none_or(|(_, newest)| newest <= self.head().last)
+            && self.groups().iter().all(|(name, _)| self.is_sound_group(name))
+    }
+
     /// Asserts that it is what it says.
     pub(crate) fn check(&self) {
         self.records.check();
-        assert_eq!(self.records.get(0)[0], HEAD, "a stream without its first record");
         let mut last = None;
         for [key, value] in self.records(0) {
             assert!(record::belongs(last, key, value), "a record out of place: {key:?}");
             last = Some(key);
         }
-        let newest = self.ends().map_or(Id::default(), |(_, last)| last);
-        assert!(newest <= self.head().last, "an entry beyond the last id");
-        self.groups().iter().for_each(|(name, _)| self.check_group(name));
+        assert!(self.is_sound(), "records of a stream that do not agree: {self:?}");
     }
 }

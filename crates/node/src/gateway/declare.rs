@@ -144,7 +144,7 @@ impl Catalog {
 impl Node {
     /// On the catalog's leader: takes up every declaration that is under way, drops them elsewhere.
     pub(crate) fn drive_declarations(&mut self, now: Now, out: &mut Effects<Node>) {
-        if !self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading()) {
+        if !self.leads_catalog() {
             self.gateway.declarations.clear();
             return;
         }

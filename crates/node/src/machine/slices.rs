@@ -4,7 +4,7 @@ use super::{CLOSED, Keys, NotYet};
 use crate::proposal::Operation;
 use data::{Attempt, Context, Db, Lag};
 use placement::{Slice, own};
-use stdx::{Bytes, Mutant, Planted, WallClock};
+use stdx::{Bytes, Edition, Mutant, Planted, WallClock};
 use storage::Needs;
 use wire::resp::Reply;
 
@@ -76,11 +76,11 @@ impl Keys {
                 Reply::ok()
             }
             Operation::TakeIn { epoch, time: then, chunk } => {
-                *time = (*time).max(*then); // What had expired there has expired here.
+                self.take_time((*epoch, *then), time);
                 self.take_in(index, (*epoch, chunk), planted)
             }
             Operation::Renew { epoch, time: then, chunk, gone } => {
-                *time = (*time).max(*then);
+                self.take_time((*epoch, *then), time);
                 if !self.is_at(*epoch) {
                     return Some(Reply::int(0));
                 }
@@ -99,6 +99,13 @@ impl Keys {
             }
             _ => return None,
         })
+    }
+
+    /// What had expired where a piece comes from has expired here. One of a stage that is over would undo a `REWIND`.
+    fn take_time(&self, (epoch, then): (u64, WallClock), time: &mut WallClock) {
+        if self.is_at(epoch) || self.db.edition() < Edition::Seventeenth {
+            *time = (*time).max(then);
+        }
     }
 
     /// Whether this state takes part in the stage that `epoch` began, and is not done with it.

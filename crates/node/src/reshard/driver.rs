@@ -6,7 +6,7 @@
 //! Nothing here bears on safety: an attempt has an epoch that was told to one node alone, and whoever was deposed could
 //! always go on without knowing.
 
-use crate::catalog::{CATALOG_GROUP, Handover, Reshard};
+use crate::catalog::{Handover, Reshard};
 use crate::state::{Node, Timer};
 use stdx::{Instant, Now};
 
@@ -39,10 +39,6 @@ impl Reshard {
 }
 
 impl Node {
-    fn leads_catalog(&self) -> bool {
-        self.groups.get(&CATALOG_GROUP).is_some_and(|group| group.raft.is_leading())
-    }
-
     /// Whether this node is to drive a stage.
     pub(crate) fn drives(&self, now: Now, way: &Reshard, own: Option<Attempt>) -> bool {
         let patience = self.config.request_timeout * PATIENCE;

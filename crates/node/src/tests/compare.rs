@@ -218,7 +218,7 @@ impl Trio {
         assert!(!self.are_equal());
     }
 
-    fn tamper(&mut self, n: usize, with: impl FnOnce(&mut crate::Node)) {
+    pub(super) fn tamper(&mut self, n: usize, with: impl FnOnce(&mut crate::Node)) {
         let (host, log) = self.nodes.remove(n);
         let (durable, mut core) = (host.durable(), host.into_core());
         with(&mut core);

@@ -344,6 +344,66 @@ fn a_piece_that_comes_late_changes_nothing() {
     assert_eq!(after_a_late_piece(Planted::one(Mutant::TakeLate)), value("old"));
 }
 
+/// It was read while the keyspace's time was a year ahead, which `REWIND` has mended since.
+#[test]
+fn a_piece_that_comes_late_does_not_bring_its_time() {
+    let (time, chunk) = (WallClock(1 << 45), stdx::Bytes::default());
+    let take_in = Operation::TakeIn { epoch: 5, time, chunk: chunk.clone() };
+    for piece in [take_in, Operation::Renew { epoch: 5, time, chunk, gone: Vec::new() }] {
+        let has_leapt = |edition, settled| {
+            let mut machine = Machine::keyspace(data::Db::default(), Planted::NONE);
+            let close = Operation::Fence { name: String::new(), epoch: 5 };
+            let all = [close, Operation::Settle { epoch: settled }, piece.clone()];
+            for (index, operation) in (1..).zip(all) {
+                let (stamp, body) = (WallClock(index), Body { session: None, epoch: 9, operation });
+                machine.apply(index, &Proposal { stamp, seed: 1, limit: 1000, edition, body });
+            }
+            machine.time() == time
+        };
+        assert!(has_leapt(Edition::NEWEST, 4), "in time");
+        assert!(!has_leapt(Edition::NEWEST, 5));
+        assert!(has_leapt(Edition::Sixteenth, 5), "logs are replayed as they were applied");
+    }
+}
+
+#[test]
+fn a_leader_whose_catalog_halts_leaves_the_split_to_the_next() {
+    let slow = |n| Config { transfer_rate: 1_000, misses: (0, 1), ..config(n) };
+    let mut trio = Trio::with(256 << 10, slow).filled(200);
+    trio.turns(2_000);
+    let leader = trio.leader(CATALOG_GROUP);
+    let other = (leader + 1) % 3;
+    assert_eq!(trio.run(other, 1, &["KEYSPACE SPLIT orders AT 020"]), "+OK");
+    trio.turns(100);
+    let now = stdx::Now { mono: stdx::Instant(trio.now), ..Default::default() };
+    trio.tamper(leader, |core| {
+        assert!(core.catalog().reshards().any(|(_, way)| way.stage == crate::Handover::Ahead));
+        let mut out = protocol::Effects::new(stdx::Position(0));
+        core.serve_no_more(now, CATALOG_GROUP, "planted".into(), &mut out);
+    });
+    assert!((0..900).any(|_| {
+        trio.turns(100);
+        trio.nodes[other].0.core().catalog().reshards().next().is_none()
+    }));
+    assert_eq!(trio.run(other, 1, &["INCR orders:019", "INCR orders:020"]), ":20 :21");
+}
+
+#[test]
+fn a_catalog_that_cannot_commit_is_asked_for_one_split() {
+    let sizes = crate::Sizes { split_bytes: 2_000, ..Default::default() };
+    let mut trio =
+        Trio::with(256 << 10, |n| Config { sizes, misses: (0, 1), ..config(n) }).filled(10);
+    trio.turns(2_000);
+    trio.loses = |it| {
+        let crate::Content::Raft { group: CATALOG_GROUP, message, .. } = it else { return false };
+        matches!(message, raft::Message::Append { entries, .. } if !entries.is_empty())
+    };
+    assert_eq!(trio.run(0, 1, &["SETRANGE orders:001 3500 v"]), ":3501");
+    trio.turns(15_000);
+    let open = trio.nodes.iter().map(|(host, _)| host.core().gateway.ops.len()).sum::<usize>();
+    assert!((1..=3).contains(&open), "{open} requests");
+}
+
 #[test]
 fn a_split_is_given_up() {
     let mut trio = Trio::new().filled(40);

@@ -186,18 +186,19 @@ impl Stream {
         group.last = id;
     }
 
-    pub(super) fn check_group(&self, group: &[u8]) {
-        let all: Vec<(Id, Pending)> = self.pending(group, Id::default()).collect();
-        assert_eq!(all.len(), self.pending_len(group), "pending entries were counted wrong");
+    /// Whether each entry that a group has to acknowledge stands with its consumer, and only there.
+    pub(super) fn is_sound_group(&self, group: &[u8]) -> bool {
         let mut owned = 0;
         for (name, _) in self.consumers(group) {
-            assert!(self.has_consumer(group, &name), "a consumer without a record");
-            owned += self.owned_len(group, &name);
-            for id in self.owned(group, &name, Id::default()) {
-                let to = self.pends(group, id).map(|pending| pending.consumer);
-                assert_eq!(to, Some(name.clone()), "{id} has another consumer");
+            let is_its = |id| self.pends(group, id).is_some_and(|it| it.consumer == name);
+            if !self.has_consumer(group, &name)
+                || !self.owned(group, &name, Id::default()).all(is_its)
+            {
+                return false;
             }
+            owned += self.owned_len(group, &name);
         }
-        assert_eq!(owned, all.len(), "an entry without its consumer");
+        let pending = self.pending(group, Id::default()).count();
+        pending == self.pending_len(group) && pending == owned
     }
 }
