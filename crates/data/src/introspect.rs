@@ -6,6 +6,9 @@ use crate::subcommands::{Sub, narrowed, subcommand};
 use stdx::Edition;
 use wire::resp::{Args, Reply};
 
+/// More than there are commands and subcommands. One name can bring a thousand times its length.
+const MOST_NAMES: usize = 1 << 10;
+
 /// Answers COMMAND and its subcommands. Two answers depend on the client's protocol in Redis too (maps and
 /// sets), which the encoder sees to.
 pub fn introspect(args: &Args) -> Reply {
@@ -15,6 +18,9 @@ pub fn introspect(args: &Args) -> Reply {
     let sub = String::from_utf8_lossy(sub).to_ascii_lowercase();
     match (sub.as_str(), args.len()) {
         ("count", 2) => Reply::int(table().count()),
+        ("info" | "docs", len) if len - 2 > MOST_NAMES => Reply::err(format!(
+            "ERR more than {MOST_NAMES} names: give none to hear of all commands"
+        )),
         ("info", 2) => Reply::Array(table().map(entry).collect()),
         ("info", _) => {
             let each = |name: &[u8]| named(name).unwrap_or(Reply::Null);

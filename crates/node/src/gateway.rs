@@ -181,7 +181,7 @@ pub(crate) struct Conn {
     /// The error that it heard last, until it is counted.
     pub(crate) erred: Option<String>,
     pub(crate) multi: Option<multi::Multi>,
-    pub(crate) watches: Vec<multi::Watch>,
+    pub(crate) watches: multi::Watches,
     /// What it has written and read in keyspaces over quorums, if it wants to go on from there.
     pub(crate) session: Option<crate::quorum::Sessions>,
     /// How many replicas must answer it.
@@ -198,6 +198,8 @@ pub(crate) struct Conn {
     pub(crate) tracking: Option<tracking::Tracking>,
     /// The channels it listens to, by their kind: each answer to SUBSCRIBE counts them.
     pub(crate) listens: BTreeMap<pubsub::Kind, BTreeSet<Bytes>>,
+    /// What they count for.
+    pub(crate) listens_bytes: usize,
     pub(crate) queue: VecDeque<Args>,
     /// How many commands it has sent, and how many of them MONITOR has had its chance to show.
     pub(crate) received: u64,
@@ -284,7 +286,7 @@ pub(crate) enum What {
         /// How many commands the group was sent. It may answer fewer ([`data::Transaction`]).
         sent: usize,
         /// What is taken anew if routing has changed.
-        queued: Rc<(multi::Multi, Vec<multi::Watch>)>,
+        queued: Rc<(multi::Multi, multi::Watches)>,
     },
     /// One part, whose reply is the command's; or one for each chunk of a restore.
     Relay {
@@ -367,6 +369,8 @@ pub(crate) struct Op {
     pub(crate) is_reminded: bool,
     /// Its group has it among those who wait for an element.
     pub(crate) waits: bool,
+    /// The request that was last made to end that.
+    pub(crate) unblocker: Option<u64>,
     /// When its group said first that it does not remember the answer.
     pub(crate) forgotten: Option<Instant>,
 }
@@ -395,9 +399,6 @@ pub(crate) enum Owner {
     /// Nobody: it only has to arrive.
     Nobody,
 }
-
-/// A key that WATCH saw.
-pub(crate) type Seen = (Bytes, u64);
 
 impl Gateway {
     /// Every request has its owner, every wait its deadline.

@@ -18,6 +18,8 @@ const MAX_UNREAD: usize = 8 << 20;
 /// And with so many more than the longest value it is closed, as by Redis' `client-output-buffer-limit`. The
 /// node stops serving a client well before: this is the last line.
 const MAX_OUTBOX: usize = 128 << 20;
+/// One that has never authenticated is closed with so many: anybody can have thousands of those.
+const STRANGER_UNREAD: usize = 64 << 10;
 /// An emptied outbox that grew beyond this is given back, so that idle connections cost little.
 const KEEP: usize = 4 << 10;
 
@@ -112,6 +114,8 @@ pub(crate) struct Conn {
     pub(crate) reading: Cell<bool>,
     /// Whether the node says that the client has yet to authenticate.
     pub(crate) is_stranger: Cell<bool>,
+    /// Whether it has been no stranger. Its replies may still wait when `RESET` has made it one.
+    was_trusted: Cell<bool>,
 }
 
 impl Conn {
@@ -132,7 +136,14 @@ impl Conn {
             dirty: Cell::new(false),
             reading: Cell::new(false),
             is_stranger: Cell::new(false),
+            was_trusted: Cell::new(false),
         }
+    }
+
+    /// The node says whether the client has yet to authenticate.
+    pub(crate) fn set_stranger(&self, is: bool) {
+        self.is_stranger.set(is);
+        self.was_trusted.set(self.was_trusted.get() || !is);
     }
 
     /// Notes what goes to the node now.
@@ -144,6 +155,7 @@ impl Conn {
 
     /// Takes a reply from the node. True if the connection was not yet among those to be flushed this turn.
     pub(crate) fn reply(&self, bytes: Vec<u8>, mut answered: usize) -> bool {
+        self.set_stranger(self.is_stranger.get()); // Of one that never was, nothing is said.
         let mut asked = self.asked.borrow_mut();
         assert!(answered <= self.unanswered.get(), "{:?}: more answers than questions", self.id);
         self.unanswered.set(self.unanswered.get() - answered);
@@ -236,7 +248,8 @@ impl Conn {
         self.dirty.set(false);
         let mut outbox = self.outbox.borrow_mut();
         let before = outbox.len();
-        if outbox.flush(&self.socket).is_err() {
+        let is_limited = self.is_stranger.get() && !self.was_trusted.get();
+        if outbox.flush(&self.socket).is_err() || is_limited && outbox.len() > STRANGER_UNREAD {
             self.broken.set(true);
             outbox.clear();
         }

@@ -440,7 +440,7 @@ impl<P: Served> Turns<P> {
                 of(conn).filter(|conn| conn.share(bytes)).into_iter().for_each(line_up);
             }
             Output::Stranger { conn, is } => {
-                of(conn).iter().for_each(|conn| conn.is_stranger.set(is));
+                of(conn).iter().for_each(|conn| conn.set_stranger(is));
             }
             Output::Close { conn, flush } => {
                 let Some(conn) = of(conn) else { return self.shard.lines.close(conn) };

@@ -40,10 +40,14 @@ pub(crate) struct Waits {
 }
 
 impl Waits {
-    /// Nobody waits any more for what a request may still be given.
+    /// Nobody waits any more for what a request may still be given. Of one that never left, its group need not hear:
+    /// those are held behind the first that it has yet to hear of (`writes`), so an outage leaves no trail of them.
     pub(super) fn given_up(&mut self, number: u64, op: &Op) {
-        if let Operation::Wait { over, .. } = &op.operation {
-            self.over.entry(op.group).or_default().extend(over.iter().chain([&number]));
+        if let Operation::Wait { over, .. } = &op.operation
+            && (op.sent || !over.is_empty())
+        {
+            let own = op.sent.then_some(&number);
+            self.over.entry(op.group).or_default().extend(over.iter().chain(own));
             self.at_once.insert(op.group);
         }
     }
@@ -238,16 +242,18 @@ impl Node {
         }
     }
 
-    /// Whether that request waits. It hears `reply`, unless it is served first.
+    /// Whether that request waits, and nobody has ended it yet. It hears `reply`, unless it is served first.
     fn end_wait(&mut self, now: Now, number: u64, reply: Reply, out: &mut Effects<Node>) -> bool {
-        let Some(op) =
-            self.gateway.ops.get(&number).filter(|op| op.waits && op.forgotten.is_none())
-        else {
-            return false;
-        };
+        let ops = &self.gateway.ops;
+        let is_ending = |op: &Op| op.unblocker.is_some_and(|it| ops.contains_key(&it));
+        let waits = |op: &&Op| op.waits && op.forgotten.is_none() && !is_ending(op);
+        let Some(op) = ops.get(&number).filter(waits) else { return false };
         let operation =
             Operation::Unblock { asker: self.asker(number), outcome: Outcome::Done(vec![reply]) };
-        self.request(now, op.group, (Owner::Nobody, true, operation), out);
+        let unblocker = self.request(now, op.group, (Owner::Nobody, true, operation), out);
+        if let Some(op) = self.gateway.ops.get_mut(&number) {
+            op.unblocker = Some(unblocker);
+        }
         true
     }
 

@@ -12,14 +12,25 @@ use protocol::Effects;
 use stdx::{Duration, Instant, Now};
 use wire::resp::{Args, Reply, Version};
 
-/// A connection name as Redis allows it: printable, without spaces.
+/// What a connection says of itself is copied into each entry of `ACL LOG` and `SLOWLOG`, which outlive it.
+const LONGEST_NAME: usize = 1 << 10;
+
+/// A connection name as Redis allows it, if it is not long.
 pub(crate) fn valid_name(name: &[u8]) -> Result<String, Reply> {
-    if name.iter().all(|byte| (b'!'..=b'~').contains(byte)) {
-        Ok(String::from_utf8_lossy(name).into_owned())
-    } else {
-        let text = "ERR Client names cannot contain spaces, newlines or special characters.";
-        Err(Reply::err(text))
+    valid_word("Client names", name)
+}
+
+/// Printable, without spaces.
+fn valid_word(what: &str, word: &[u8]) -> Result<String, Reply> {
+    if word.len() > LONGEST_NAME {
+        return Err(Reply::err(format!("ERR {what} cannot have more than {LONGEST_NAME} bytes.")));
     }
+    if !word.iter().all(|byte| (b'!'..=b'~').contains(byte)) {
+        return Err(Reply::err(format!(
+            "ERR {what} cannot contain spaces, newlines or special characters."
+        )));
+    }
+    Ok(String::from_utf8_lossy(word).into_owned())
 }
 
 /// CLIENT PAUSE: commands that reach the cluster through this node wait. CLIENT itself does not, so that there is a
@@ -165,13 +176,7 @@ impl Node {
     }
 
     fn set_info(&mut self, id: ConnId, args: &Args) -> Result<Reply, Reply> {
-        let value = String::from_utf8_lossy(args.get(3)).into_owned();
-        if !args.get(3).iter().all(|byte| (b'!'..=b'~').contains(byte)) {
-            let what = String::from_utf8_lossy(args.get(2)).to_lowercase();
-            return Err(Reply::err(format!(
-                "ERR {what} cannot contain spaces, newlines or special characters."
-            )));
-        }
+        let value = valid_word(&String::from_utf8_lossy(args.get(2)).to_lowercase(), args.get(3))?;
         let conn = self.conn(id);
         if args.is(2, "lib-name") {
             conn.library.0 = value;

@@ -115,6 +115,10 @@ fn percentiles(text: &str) -> Option<Vec<f64>> {
 fn valid((name, default): (&str, &str), value: &str) -> Result<String, &'static str> {
     let value = value.to_ascii_lowercase();
     if name == PERCENTILES {
+        // INFO shows each for every command.
+        if value.split_ascii_whitespace().nth(64).is_some() {
+            return Err("there may be 64 percentiles at most");
+        }
         let all = percentiles(&value).ok_or("parameters should sit between [0.0,100.0]")?;
         return Ok(all.iter().map(f64::to_string).collect::<Vec<_>>().join(" "));
     }

@@ -41,10 +41,7 @@ impl Node {
             "acl" => return self.acl(now, id, args, out),
             "function" => return self.function(now, id, args, out),
             "config" => return self.config_command(now, id, args, out),
-            name if name.ends_with("subscribe") => {
-                self.subscribe(id, spec, &args);
-                return Ok(());
-            }
+            name if name.ends_with("subscribe") => return self.subscribe(id, spec, &args),
             _ => {}
         }
         let reply = match spec.name {

@@ -3,14 +3,14 @@
 use super::pump::Known;
 use super::route::{Route, cross, locate, route};
 use super::tracking::keys_in;
-use super::{Conn, Part, Seen, What};
+use super::{Conn, Part, What};
 use crate::api::ConnId;
 use crate::message::GroupId;
 use crate::proposal::{Item, Operation};
 use crate::state::Node;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
-use data::{Run, Spec};
+use data::{LONGEST_REPLY, Run, Spec};
 use protocol::Effects;
 use stdx::{Bytes, Duration, Now};
 use wire::resp::{Args, Reply};
@@ -31,13 +31,40 @@ pub(crate) struct Multi {
     pub(crate) broken: bool,
 }
 
-/// A watched key, where it lives and what was seen.
-#[derive(Clone, Debug)]
-pub(crate) struct Watch {
+/// A watched key and where it lives.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Watch {
     /// The keyspace selected when it was watched.
     selected: String,
     group: GroupId,
-    seen: Seen,
+    key: Bytes,
+}
+
+/// The keys that a connection watches.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Watches {
+    /// With the modify index that was seen first.
+    seen: BTreeMap<Watch, u64>,
+    /// What they take of an entry.
+    bytes: usize,
+}
+
+impl Watches {
+    /// Once they fit no entry, EXEC will be refused whatever else is watched: so that is not kept.
+    fn add(&mut self, watch: Watch, modified: u64) {
+        if self.bytes <= MULTI_BYTES && !self.seen.contains_key(&watch) {
+            self.bytes += LENGTH + watch.key.len() + size_of::<u64>();
+            self.seen.insert(watch, modified);
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.seen.len()
+    }
+
+    pub(super) fn clear(&mut self) {
+        *self = Watches::default();
+    }
 }
 
 impl Conn {
@@ -75,25 +102,12 @@ impl Conn {
         Ok(())
     }
 
-    /// Of a key that is watched again and again, what was seen first counts.
-    fn make_room_to_watch(&mut self) {
-        fn place(it: &Watch) -> (&str, GroupId, &[u8]) {
-            (&it.selected, it.group, &it.seen.0)
-        }
-        if self.watches.len() == self.watches.capacity() {
-            self.watches.sort_by(|one, other| place(one).cmp(&place(other)));
-            self.watches.dedup_by(|later, first| place(later) == place(first));
-            self.watches.reserve(self.watches.len());
-        }
-    }
-
     /// Notes what WATCH saw of one group's keys.
     pub(crate) fn watched(&mut self, group: GroupId, args: &Args, part: &Part) {
         for (position, reply) in part.keys.iter().zip(&part.replies) {
             if let Reply::Int(modified) = reply {
-                let seen = (Bytes::from(args.get(*position)), modified.unsigned_abs());
-                self.make_room_to_watch();
-                self.watches.push(Watch { selected: self.keyspace.clone(), group, seen });
+                let (selected, key) = (self.keyspace.clone(), Bytes::from(args.get(*position)));
+                self.watches.add(Watch { selected, group, key }, modified.unsigned_abs());
             }
         }
     }
@@ -172,7 +186,7 @@ impl Node {
 
     /// A watched key whose prefix has become a keyspace since has another history now.
     fn is_elsewhere(&self, watch: &Watch) -> bool {
-        let place = locate(self.catalog(), &watch.selected, &watch.seen.0);
+        let place = locate(self.catalog(), &watch.selected, &watch.key);
         place != Ok(Route::One(watch.group))
     }
 
@@ -207,11 +221,11 @@ impl Node {
         if multi.broken {
             return Err(Reply::err("EXECABORT Transaction discarded because of previous errors."));
         }
-        if watches.iter().any(|watch| self.is_elsewhere(watch)) {
+        if watches.seen.keys().any(|watch| self.is_elsewhere(watch)) {
             self.conn(id).reply(&Reply::NullArray);
             return Ok(());
         }
-        let mut groups: BTreeSet<GroupId> = watches.iter().map(|watch| watch.group).collect();
+        let mut groups: BTreeSet<GroupId> = watches.seen.keys().map(|watch| watch.group).collect();
         // What the catalog must hear before.
         let mut first = None;
         for (spec, args) in multi.commands.iter().filter(|(spec, _)| !gateway_runs(spec)) {
@@ -246,7 +260,7 @@ impl Node {
         now: Now,
         (id, group): (ConnId, Option<GroupId>),
         args: Args,
-        (multi, watches): (Multi, Vec<Watch>),
+        (multi, watches): (Multi, Watches),
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let sent = self.as_sent((&multi, &watches), group)?;
@@ -261,7 +275,7 @@ impl Node {
         }
         let (user, early) = (self.conn(id).user.clone(), self.gateway.early.get(&id).cloned());
         let Shares { local, deferred, commands, write } = self.divide(now, id, &multi, sent);
-        let seen = watches.iter().map(|watch| watch.seen.clone()).collect();
+        let seen = watches.seen.iter().map(|(watch, seen)| (watch.key.clone(), *seen)).collect();
         let sent = commands.len();
         let operation = Operation::Batch(vec![Item::Exec { watches: seen, commands }]);
         let asked = group.map(|group| (group, self.with_caller(id, group, operation)));
@@ -282,12 +296,10 @@ impl Node {
     /// and the keys that are watched.
     fn as_sent(
         &mut self,
-        (multi, watches): (&Multi, &[Watch]),
+        (multi, watches): (&Multi, &Watches),
         group: Option<GroupId>,
     ) -> Result<Vec<Args>, Reply> {
-        let watched =
-            watches.iter().map(|watch| LENGTH + watch.seen.0.len() + size_of::<u64>()).sum();
-        let mut left = MULTI_BYTES.checked_sub(watched).ok_or_else(too_long)?;
+        let mut left = MULTI_BYTES.checked_sub(watches.bytes).ok_or_else(too_long)?;
         let all = multi.commands.iter().map(|(spec, args)| {
             let sent = group.map_or_else(|| args.clone(), |it| self.for_group(it, spec, args));
             left = left.checked_sub(weight(&sent)).ok_or_else(too_long)?;
@@ -298,7 +310,7 @@ impl Node {
 
     /// Answers what is answered here, and leaves the rest to the group.
     fn divide(&mut self, now: Now, id: ConnId, multi: &Multi, sent: Vec<Args>) -> Shares {
-        let mut shares = Shares::default();
+        let (mut shares, mut shown) = (Shares::default(), 0);
         for (place, ((spec, args), sent)) in multi.commands.iter().zip(sent).enumerate() {
             // What was allowed when it was queued may have been forbidden since.
             let denied = self.catalog().has_users().then(|| self.permit(now, id, spec, args));
@@ -320,12 +332,24 @@ impl Node {
                 shares.deferred.push((place, args.clone()));
                 continue;
             } else {
-                self.plain(now, spec, args)
+                self.plain_within(now, (spec, args), &mut shown)
             };
             self.gateway.stats.answered(spec, args, Duration::ZERO, Some(&reply));
             shares.local.push((place, reply));
         }
         shares
+    }
+
+    /// As [`Node::plain`], behind replies of so many bytes. A short command may have much to show; what acts is done.
+    fn plain_within(&mut self, now: Now, (spec, args): (&Spec, &Args), shown: &mut usize) -> Reply {
+        let shows =
+            matches!(spec.name, "command" | "info") || spec.name == "config" && args.is(1, "get");
+        if shows && *shown > LONGEST_REPLY {
+            return not_shown();
+        }
+        let reply = self.plain(now, spec, args);
+        *shown += reply.weight();
+        reply
     }
 
     /// The reply to EXEC, of what a group has `said` to the commands that it was `sent`.
@@ -339,7 +363,7 @@ impl Node {
     ) -> Reply {
         match said {
             Some(Reply::Array(mut replies)) => {
-                replies.resize_with(sent, || Reply::err("ERR not done: the replies are too long"));
+                replies.resize_with(sent, not_shown);
                 self.executed(now, id, replies, own, out)
             }
             Some(Reply::Error(text)) if text.starts_with("ERR done,") => {
@@ -359,13 +383,14 @@ impl Node {
         (mut local, deferred): (Placed<Reply>, Placed<Args>),
         out: &mut Effects<Node>,
     ) -> Reply {
+        let mut shown = local.iter().map(|(_, reply)| reply.weight()).sum();
         for (place, args) in deferred {
             let spec = data::lookup(args.name()).expect("queued under its name");
             let reply = match spec.name {
                 "auth" => self.auth(now, id, &args).unwrap_or_else(|error| error),
                 "client" => self.pause(now, &args).unwrap_or_else(|error| error),
                 "publish" | "spublish" => self.publish(spec, &args, out),
-                _ => self.plain(now, spec, &args),
+                _ => self.plain_within(now, (spec, &args), &mut shown),
             };
             self.gateway.stats.answered(spec, &args, Duration::ZERO, Some(&reply));
             local.push((place, reply));
@@ -397,6 +422,10 @@ fn weight(args: &Args) -> usize {
 
 fn too_long() -> Reply {
     Reply::err(format!("ERR transaction of more than {MULTI_BYTES} bytes"))
+}
+
+fn not_shown() -> Reply {
+    Reply::err("ERR not done: the replies are too long")
 }
 
 fn gateway_runs(spec: &Spec) -> bool {

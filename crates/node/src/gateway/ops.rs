@@ -87,6 +87,7 @@ impl Node {
             hurried: 0,
             again: None,
             is_reminded: false,
+            unblocker: None,
             forgotten: None,
         };
         self.gateway.ops.insert(number, op);
@@ -104,6 +105,7 @@ impl Node {
         let op = self.gateway.take(number)?;
         self.gateway.waits.given_up(number, &op);
         self.gateway.follow_crowd(op.group);
+        self.gateway.tracked.unsign(op.group, number);
         let fences = !self.config.planted.is(Mutant::OvertakeUnknown);
         if fences && op.write && op.sent && op.forgotten.is_none() && !self.quorums.holds(op.group)
         {

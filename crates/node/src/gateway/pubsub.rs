@@ -17,6 +17,15 @@ use wire::resp::{Args, Reply, Version};
 /// A listener that has so many bytes to read is closed, as by Redis' usual limit.
 const SLOW_BYTES: usize = 32 << 20;
 
+/// What one connection listens to has no more bytes than this: some two million channels.
+const LISTENS_BYTES: usize = 128 << 20;
+
+/// What a channel or pattern counts for.
+fn weight(name: &[u8]) -> usize {
+    const EACH: usize = 32;
+    EACH + name.len()
+}
+
 /// What one listens to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -88,6 +97,18 @@ impl Conn {
     /// How many channels of a kind it listens to.
     pub(super) fn count(&self, kind: Kind) -> usize {
         self.listens.get(&kind).map_or(0, BTreeSet::len)
+    }
+
+    /// Refuses all of these names unless it may listen to all.
+    fn has_room_for(&self, kind: Kind, names: &[Bytes]) -> Result<(), Reply> {
+        let is_new = |name: &&Bytes| self.listens.get(&kind).is_none_or(|it| !it.contains(*name));
+        let more: usize = names.iter().filter(is_new).map(|name| weight(name)).sum();
+        if self.listens_bytes + more <= LISTENS_BYTES {
+            return Ok(());
+        }
+        Err(Reply::err(format!(
+            "ERR the subscriptions of one connection would have more than {LISTENS_BYTES} bytes: use another"
+        )))
     }
 
     /// Whether it listens and could not tell messages from replies: it may do little else then.
@@ -164,8 +185,9 @@ impl Gateway {
     /// A connection listens to nothing any more, and watches nobody.
     pub(super) fn unlisten(&mut self, id: ConnId) {
         self.monitors.remove(&id);
-        let listens = self.conns.get_mut(&id).map(|conn| core::mem::take(&mut conn.listens));
-        for (kind, names) in listens.unwrap_or_default() {
+        let Some(conn) = self.conns.get_mut(&id) else { return };
+        conn.listens_bytes = 0;
+        for (kind, names) in core::mem::take(&mut conn.listens) {
             for name in names {
                 self.listeners.remove(&(kind, name), id);
             }
@@ -175,12 +197,15 @@ impl Gateway {
 
 impl Node {
     /// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and their opposites: an answer for each channel.
-    pub(crate) fn subscribe(&mut self, id: ConnId, spec: &Spec, args: &Args) {
+    pub(crate) fn subscribe(&mut self, id: ConnId, spec: &Spec, args: &Args) -> Result<(), Reply> {
         let kind = Kind::of(spec);
         let Gateway { conns, listeners, .. } = &mut self.gateway;
         let conn = conns.get_mut(&id).expect("a connection that is served is open");
         let ends = spec.name.contains("unsubscribe");
         let mut names: Vec<Bytes> = args.iter().skip(1).map(Bytes::from).collect();
+        if !ends {
+            conn.has_room_for(kind, &names)?;
+        }
         if names.is_empty() {
             names.extend(conn.listens.get(&kind).into_iter().flatten().cloned());
         }
@@ -191,10 +216,10 @@ impl Node {
         for name in names {
             let (of, mine) = ((kind, name.clone()), conn.listens.entry(kind).or_default());
             if ends {
-                mine.remove(&name);
+                conn.listens_bytes -= usize::from(mine.remove(&name)) * weight(&name);
                 listeners.remove(&of, id);
             } else {
-                mine.insert(name.clone());
+                conn.listens_bytes += usize::from(mine.insert(name.clone())) * weight(&name);
                 listeners.0.entry(of).or_default().insert(id);
             }
             let count = Reply::int(conn.listens_to(kind));
@@ -204,6 +229,7 @@ impl Node {
         if conn.muted == Muted::This {
             conn.muted = Muted::No;
         }
+        Ok(())
     }
 
     /// PUBLISH and SPUBLISH: tells every listener of the cluster; answers how many there are at this node.

@@ -39,7 +39,7 @@ impl Node {
             begun: false,
             erred: None,
             multi: None,
-            watches: Vec::new(),
+            watches: Default::default(),
             session: None,
             numbers: Default::default(),
             evidence: None,
@@ -48,6 +48,7 @@ impl Node {
             is_notified: false,
             tracking: None,
             listens: Default::default(),
+            listens_bytes: 0,
             queue: Default::default(),
             received: 0,
             shown: 0,
@@ -149,6 +150,7 @@ impl Node {
             let Gateway { conns, stats, .. } = &mut self.gateway;
             let conn = conns.get_mut(&id).expect("still open");
             conn.fresh &= conn.queue.len() > queued; // Only for a command that is taken anew.
+            conn.tell_if_stranger(id, out); // The next may be RESET.
             if let Err(error) = &taken {
                 conn.refused(error);
             }
@@ -169,10 +171,7 @@ impl Node {
             conn.queue = Default::default(); // The next commands bring their own.
         }
         self.gateway.counters.commands += conn.answered as u64;
-        if conn.is_stranger == conn.authenticated {
-            conn.is_stranger = !conn.authenticated;
-            out.output_early(Output::Stranger { conn: id, is: conn.is_stranger }); // It promises nothing.
-        }
+        conn.tell_if_stranger(id, out);
         conn.is_notified = false;
         conn.flush(id, out);
         if conn.closing && conn.busy.is_none() {
@@ -454,6 +453,13 @@ impl Node {
 }
 
 impl Conn {
+    fn tell_if_stranger(&mut self, id: ConnId, out: &mut Effects<Node>) {
+        if self.is_stranger == self.authenticated {
+            self.is_stranger = !self.authenticated;
+            out.output_early(Output::Stranger { conn: id, is: self.is_stranger }); // It promises nothing.
+        }
+    }
+
     /// An error reply; within MULTI it also spoils the transaction.
     fn refused(&mut self, error: &Reply) {
         self.fresh = false;

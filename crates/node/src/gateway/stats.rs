@@ -13,6 +13,8 @@ use wire::resp::{Args, Reply};
 
 /// So many kinds of errors are told apart.
 const KINDS: usize = 128;
+/// By so many bytes.
+const LONGEST_KIND: usize = 64;
 
 /// What has happened since the process started, or CONFIG RESETSTAT.
 #[derive(Clone, Debug, Default)]
@@ -90,7 +92,11 @@ impl Stats {
     pub(super) fn count(&mut self, name: &str, end: End, error: Option<&str>) {
         if let Some(text) = error {
             self.refusals += 1;
-            let code = text.split(' ').next().unwrap_or_default();
+            // A script may begin its error with any word.
+            let code = text[..text.floor_char_boundary(LONGEST_KIND)]
+                .split(' ')
+                .next()
+                .unwrap_or_default();
             if let Some(count) = self.errors.get_mut(code) {
                 *count += 1;
             } else if self.errors.len() < KINDS {

@@ -104,6 +104,11 @@ fn reads(args: &Args) -> bool {
 }
 
 impl Tracked {
+    /// A request was given up. If it is applied after all, that is news to its author too.
+    pub(super) fn unsign(&mut self, group: GroupId, number: u64) {
+        self.authors.remove(&(group, number));
+    }
+
     /// Whether a client hears of a key by a prefix.
     fn broadcasts(&self, id: ConnId, key: &[u8]) -> bool {
         self.prefixes.iter().any(|(prefix, to)| key.starts_with(prefix) && to.contains(&id))

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn with_slots(node: u64) -> Config {
+pub(super) fn with_slots(node: u64) -> Config {
     let clients = crate::ClientsConfig { cluster_mode: true, ..Default::default() };
     Config { clients, ..config(node) }
 }

@@ -296,6 +296,22 @@ fn tracks(trio: &mut Trio, n: usize, reads: &str) {
 }
 
 #[test]
+fn a_write_that_ended_unknown_is_news_to_its_author() {
+    let mut trio = Trio::after(&["SET a 1"]);
+    let n = trio.follower(DEFAULT_GROUP);
+    trio.run(n, 1, &["ATOLL WITH DEADLINE 50"]);
+    tracks(&mut trio, n, "GET a");
+    trio.commands(n, 1, &["SET a 2"]);
+    trio.turn();
+    let late = core::mem::take(&mut trio.mail);
+    trio.turns(60);
+    assert!(trio.given(n, 1).starts_with("-UNKNOWN"));
+    trio.mail.extend(late);
+    trio.turns(1_000);
+    assert_eq!(trio.given(n, 1), A);
+}
+
+#[test]
 fn a_quiet_leader_that_is_cut_off_tells_those_who_keep_its_keys() {
     let mut trio = Trio::after(&["SET a 1"]);
     trio.turns(20_000); // Leaders are spread by now.

@@ -5,6 +5,7 @@ use stdx::Bytes;
 
 const HASH: &str = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
 const UNKNOWN: &str = "Unknown command or category name in ACL";
+const TOO_MANY: &str = "too many rules";
 /// Commands of Redis that rules written for it may name.
 const NOT_SERVED: &str = "bgrewriteaof bgsave debug failover lolwut module move pfdebug pfselftest psync replconf \
                           replicaof restore-asking save shutdown slaveof swapdb sync waitaof";
@@ -15,12 +16,11 @@ const ALL_CHANNELS: &str = "Adding a pattern after the * pattern (or the 'allcha
 
 /// The rules of ACL SETUSER: a selector in brackets may come in several arguments.
 pub(crate) fn rules<'a>(args: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Vec<u8>>, String> {
-    let (mut rules, mut open) = (Vec::new(), None);
+    let (mut rules, mut open) = (Vec::new(), None::<Vec<u8>>);
     for arg in args {
-        let rule = match open.take() {
-            Some(begun) => [begun, arg.to_vec()].join(&b' '),
-            None => arg.to_vec(),
-        };
+        let mut rule = open.take().unwrap_or_default();
+        rule.extend((!rule.is_empty()).then_some(b' '));
+        rule.extend(arg);
         if rule.starts_with(b"(") && !arg.ends_with(b")") {
             open = Some(rule);
         } else {
@@ -54,6 +54,9 @@ impl User {
                     let words = text.get(1..text.len().saturating_sub(1)).ok_or("Syntax error")?;
                     for word in words.split_ascii_whitespace() {
                         selector.apply(word.as_bytes())?;
+                        if selector.rules() > MAX_RULES {
+                            return Err(TOO_MANY); // At once: each rule looks at all before it.
+                        }
                     }
                     self.selectors.push(selector);
                 }
@@ -62,7 +65,7 @@ impl User {
         }
         let selectors = self.selectors.iter().map(|selector| selector.rules() + 1).sum();
         let rules = [self.passwords.len(), self.rights.rules(), selectors];
-        if rules.iter().any(|count| *count > MAX_RULES) { Err("too many rules") } else { Ok(()) }
+        if rules.iter().any(|count| *count > MAX_RULES) { Err(TOO_MANY) } else { Ok(()) }
     }
 
     fn password(&mut self, hash: String, there: bool) {
@@ -147,7 +150,7 @@ impl Rights {
 
     /// `+get`, `-client|kill`, `+@read`.
     fn command(&mut self, rule: &str) -> Result<(), &'static str> {
-        let what = &rule[1..];
+        let what = rule.get(1..).ok_or(UNKNOWN)?; // Bytes that are no text come as none.
         if what == "@all" {
             self.commands = vec![rule.into()];
             return Ok(());

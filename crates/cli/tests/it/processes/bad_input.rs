@@ -194,6 +194,23 @@ fn little_is_read_of_a_client_until_it_has_authenticated() {
 }
 
 #[test]
+fn replies_do_not_pile_up_for_a_client_that_has_never_authenticated() {
+    let cluster = Cluster::start("requirepass = \"secret\"");
+    let mut stranger = raw(cluster.client_address(1));
+    stranger.set_write_timeout(stranger.read_timeout().unwrap()).unwrap();
+    let hellos = b"HELLO\n".repeat(10_000);
+    let ended = std::iter::repeat_with(|| stranger.write_all(&hellos)).find_map(Result::err);
+    let kind = ended.unwrap().kind();
+    assert!(
+        matches!(kind, std::io::ErrorKind::BrokenPipe | std::io::ErrorKind::ConnectionReset),
+        "{kind}"
+    );
+    // What a client was given before it logged out waits for it.
+    let pipeline = ["AUTH secret\r\n", &"COMMAND\r\n".repeat(150), "RESET\r\n"].concat();
+    assert!(answer_to(cluster.client_address(1), pipeline.as_bytes()).ends_with("+RESET\r\n"));
+}
+
+#[test]
 fn no_history_is_recorded_over_keys_that_are_there() {
     let cluster = Cluster::start("");
     assert_eq!(cluster.client(1).text("SET last mine"), "OK");
