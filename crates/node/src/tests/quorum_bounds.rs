@@ -148,7 +148,7 @@ fn a_replica_whose_disk_hangs_takes_only_so_much() {
 /// It has no dots yet. Stamped when the disk was back, the write beat what others had written long after it.
 #[test]
 fn a_write_does_not_wait_for_ever_for_its_dot() {
-    let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2")]);
+    let mut trio = declared(config, &[format!("a {QUORUM} R=2 W=2 CONFLICT lww")]);
     trio.stuck = Some(2);
     let said = trio.run(2, 1, &["SET a:k old"]);
     trio.turns(10_000);
