@@ -15,7 +15,7 @@ use wire::wire_struct;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Sessions(BTreeMap<NodeId, Rc<Window>>);
 
-/// One gateway's life. Bounded by what that gateway has outstanding.
+/// One gateway's life: the outcomes since its oldest write that is still open.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Window {
     life: u64,

@@ -38,9 +38,16 @@ pub(crate) async fn accept<P: Served>(
 ) {
     loop {
         tokio::select! {
+            () = draining(&shard) => return,
             (stream, address) = next(&listener) => greet(stream, address.to_string(), &shard),
-            () = shard.drained.notified() => return,
         }
+    }
+}
+
+/// Ends once the node drains, also if that began before.
+pub(crate) async fn draining<P: Served>(shard: &Shard<P>) {
+    if !shard.draining.get() {
+        shard.drained.notified().await;
     }
 }
 

@@ -201,8 +201,8 @@ fn refused(folder: &Path, why: TryLockError) -> FolderError {
     }
 }
 
-/// A link that leads nowhere is passed over, unless it is `needed`.
-fn files_in(folder: &Path, needed: impl Fn(&str) -> bool) -> io::Result<Vec<(String, u64)>> {
+/// A link that leads nowhere, or a file whose inode cannot be read, is passed over, unless it is `needed`.
+fn files_in(folder: &Path, mut needed: impl FnMut(&str) -> bool) -> io::Result<Vec<(String, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
@@ -243,7 +243,7 @@ fn unless_gone<T: Default>(done: io::Result<T>) -> io::Result<T> {
 impl Disk for FileDisk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
         let needed =
-            |name: &str| storage::log::is_segment(name) && self.handles.open(name).is_none();
+            |name: &str| storage::log::is_its_own(name) && self.handles.open(name).is_none();
         let mut all =
             unless_gone(files_in(&self.folder, needed)).map_err(self.failed("list", ""))?;
         all.retain(|(name, _)| !self.handles.is_displaced(name, &self.folder.join(name)));

@@ -1,7 +1,7 @@
 //! etcd clients: gRPC on the shard's thread. Each call of the KV service is one command ([`data::etcd`]) on a line;
 //! any other is answered as not implemented.
 
-use crate::client::{HANDSHAKE_TIMEOUT, tune};
+use crate::client::{HANDSHAKE_TIMEOUT, draining, tune};
 use crate::lines::Caller;
 use crate::served::Served;
 use crate::shard::Shard;
@@ -62,7 +62,6 @@ async fn serve<P: Served>(
     caller: Rc<Caller<P>>,
     shard: &Shard<P>,
 ) -> io::Result<()> {
-    let drained = shard.drained.notified();
     tune(&stream)?;
     // Who says nothing would keep its place for ever, where CLIENT KILL does not reach.
     tokio::time::timeout(HANDSHAKE_TIMEOUT, stream.peek(&mut [0])).await??;
@@ -79,7 +78,7 @@ async fn serve<P: Served>(
     let mut connection = pin!(server.serve_connection(TokioIo::new(stream), service));
     tokio::select! {
         ended = &mut connection => return ended.map_err(io::Error::other),
-        () = drained => connection.as_mut().graceful_shutdown(),
+        () = draining(shard) => connection.as_mut().graceful_shutdown(),
     }
     connection.await.map_err(io::Error::other)
 }

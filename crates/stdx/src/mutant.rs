@@ -395,6 +395,8 @@ pub enum Mutant {
     HandOverOpen,
     /// node: keys change hands once their first piece has.
     HandOverEarly,
+    /// node: keys over quorums change hands without the word of a node that was struck out just then.
+    HandOverUnasked,
     /// node: a step of SCAN goes on behind the farthest of its partitions.
     ScanFarthest,
     /// storage: the cache of a table on disk forgets an entry that was not written.

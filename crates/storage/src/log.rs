@@ -33,6 +33,11 @@ pub fn is_segment(file: &str) -> bool {
     slots::slot_of(file).is_some()
 }
 
+/// Whether a file of this name is a part of the log: a segment, or the anchor.
+pub fn is_its_own(file: &str) -> bool {
+    is_segment(file) || file == anchor::FILE
+}
+
 /// How a log is laid out.
 #[derive(Clone, Copy, Debug)]
 pub struct LogConfig {

@@ -58,6 +58,8 @@ pub(super) struct Handing {
     failures: u32,
     /// The request by which the catalog is told to go on; nothing else is done meanwhile.
     request: Option<u64>,
+    /// The version of the register of nodes when that was made.
+    register: u64,
     /// Of each old owner that gives: the next record, and where they ended at first.
     cursors: BTreeMap<NodeId, (Position, Position)>,
     /// The last dot given to a copy (`leaderless::Request::Take`).
@@ -142,6 +144,7 @@ impl Node {
                 it = Handing { failures: it.failures, ..Handing::default() };
             }
             it.request = Some(self.gateway.next + 1); // The answer may come before the number is known here.
+            it.register = self.catalog().register().version();
         }
         self.quorums.handing.insert(name.into(), it);
         if let Some(change) = change {
@@ -160,7 +163,11 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Option<Change> {
         let (epoch, clears) = (way.epoch, matches!(way.stage, Handover::Clearing(_)));
-        if it.epoch != epoch && (clears || way.stage == Handover::Between { after: it.epoch }) {
+        // Who was struck out since would not be asked, though owners that say they are drained may still admit it.
+        let asks_all = it.register == self.catalog().register().version()
+            || self.config.planted.is(Mutant::HandOverUnasked);
+        let follows = way.stage == Handover::Between { after: it.epoch } && asks_all;
+        if it.epoch != epoch && (clears || follows) {
             self.begin_stage(now, name, it);
         }
         let (patience, is_done) =

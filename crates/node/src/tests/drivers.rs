@@ -4,7 +4,7 @@ use super::handovers::{ABD, STRICT, filled};
 use super::leaders::Cluster;
 use crate::catalog::Handover;
 use crate::{CATALOG_GROUP, Config};
-use stdx::NodeId;
+use stdx::{Mutant, NodeId, Planted};
 
 const RAFT: &str = "REPLICATION raft N=3";
 
@@ -45,7 +45,9 @@ impl Cluster {
     }
 
     fn deafen(&mut self, n: usize) {
-        self.cut = (1..=5).map(|from| (NodeId(from), NodeId(n as u64 + 1))).collect();
+        self.cut = (1..=self.nodes.len() as u64)
+            .map(|from| (NodeId(from), NodeId(n as u64 + 1)))
+            .collect();
     }
 
     fn ends_whole(&mut self) {
@@ -64,6 +66,45 @@ fn who_has_begun_a_copy_sees_it_through() {
         assert!(matches!(cluster.next_stage(driver).0, Handover::Clearing(_)), "{contract}");
         cluster.ends_whole();
         assert_eq!(cluster.says("GET q:new"), "$9 meanwhile");
+    }
+}
+
+/// A driver that hears of both at once no longer has the node in its register. The owners may know only the first.
+#[test]
+fn a_node_that_is_struck_out_just_after_the_copy_is_not_left_unasked() {
+    let begins_anew = |contract, planted| {
+        let with = move |it| Config { rebalance: false, transfer_rate: 6_000, planted, ..it };
+        let mut cluster = super::placement::cluster(&[""; 7], with);
+        cluster.does("NODE DECOMMISSION 7"); // The first to go changes who votes in the catalog.
+        cluster.pass(10_000);
+        cluster.does(&format!("KEYSPACE CREATE q {contract}"));
+        cluster.fill("q", 100);
+        let (driver, idle) = (cluster.leaders()[&CATALOG_GROUP], NodeId(6));
+        cluster.does("KEYSPACE SPLIT q AT 010");
+        cluster.pass(3_000);
+        let all = (1..=6).map(NodeId);
+        cluster.sides = <[_; 2]>::from(all.partition(|it| it.0 == driver as u64 + 1)).into();
+        cluster.pass(1_500);
+        cluster.sides.clear();
+        cluster.pass(500);
+        let leader = cluster.leaders()[&CATALOG_GROUP];
+        assert_ne!(leader, driver);
+        let (between, _) = cluster.next_stage(leader);
+        cluster.deafen(driver);
+        cluster.ask(leader, &format!("NODE DECOMMISSION {idle}"));
+        while !cluster.core(leader).catalog().register().is_gone(idle) {
+            assert_eq!(cluster.stage(leader).1, between);
+            cluster.pass(1);
+        }
+        assert_eq!(cluster.stage(driver).1, Handover::Ahead, "it has heard of neither");
+        cluster.cut.clear();
+        let (next, _) = cluster.next_stage(leader);
+        cluster.ends_whole();
+        next == Handover::Ahead
+    };
+    for contract in [STRICT, ABD] {
+        assert!(begins_anew(contract, Planted::NONE), "{contract}");
+        assert!(!begins_anew(contract, Planted::one(Mutant::HandOverUnasked)), "{contract}");
     }
 }
 

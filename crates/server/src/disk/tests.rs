@@ -176,6 +176,14 @@ fn a_file_behind_a_link_is_listed_and_a_link_to_nothing_is_named() {
 }
 
 #[test]
+fn an_anchor_that_cannot_be_looked_at_is_not_taken_for_none() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut disk = FileDisk::open(dir.path()).unwrap();
+    std::os::unix::fs::symlink("nowhere", dir.path().join("anchor")).unwrap();
+    assert!(disk.list().unwrap_err().reason.contains("/anchor: "));
+}
+
+#[test]
 fn a_file_in_use_is_missed_though_a_copy_has_its_name() {
     let dir = tempfile::tempdir().unwrap();
     let mut disk = FileDisk::open(dir.path()).unwrap();

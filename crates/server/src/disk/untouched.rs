@@ -30,7 +30,8 @@ impl Untouched {
         Ok(Untouched { folder: folder.into(), unreadable: BTreeSet::new(), _lock: lock, _own: own })
     }
 
-    /// File and offset of each sector that was read as zeros. At the end of a log nothing else tells of them.
+    /// File and offset of each sector that was read as zeros, and the start of each file that has only a name. At the
+    /// end of a log nothing else tells of them.
     pub fn unreadable(&self) -> impl Iterator<Item = &(String, u64)> {
         self.unreadable.iter()
     }
@@ -61,7 +62,11 @@ pub(super) fn read_around(
 impl Disk for Untouched {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
         let file = self.folder.display().to_string();
-        files_in(&self.folder, |_| false).map_err(|e| DiskError {
+        let pass_over = |name: &str| {
+            self.unreadable.insert((name.into(), 0));
+            false
+        };
+        files_in(&self.folder, pass_over).map_err(|e| DiskError {
             verb: "list",
             file,
             reason: e.to_string(),

@@ -459,6 +459,12 @@ fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
     let (done, said) = salvage(&["--from", one, "--from", two, into]);
     assert!(done && said.contains(&format!("keyspace account, {KEYS} keys; with every")), "{said}");
     assert!(damaged.iter().all(|(path, bytes)| std::fs::read(path).expect("there") == *bytes));
+    // As a segment whose inode cannot be read: it has a name, and nothing else.
+    let hollow = old.folder(1).join("wal-000099");
+    std::os::unix::fs::symlink("nowhere", &hollow).expect("writable");
+    let (done, said) = salvage(&["--from", one, "--from", two, &format!("{into}-blind")]);
+    assert!(!done && said.contains("wal-000099 cannot be read"), "{said}");
+    std::fs::remove_file(hollow).expect("there");
 
     let mut new = Cluster::start("");
     let (done, said) = restore(&new, 1, &dir, &[]);
