@@ -133,6 +133,9 @@ fn on_disk(config: Config) -> Config {
     Config { default_contract: Some(contract), tables, misses: (0, 1), ..config }
 }
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn address(n: u64) -> Address {
     Address { peer: format!("127.0.0.1:{}", 7100 + n), client: format!("127.0.0.1:{}", 7000 + n) }
 }

@@ -76,9 +76,9 @@ impl<E: Clone + Weigh + Wire> CachedTable<E> {
             let ticket = self.open(Vec::new());
             self.asks.push(Ask::Load { table, ticket, needs, ahead: Vec::new(), build });
         }
-        let (ticket, needs, mut ahead) = (self.open(pinned), Needs { keys, stretches }, ahead());
-        ahead.retain(|key| self.lacks(key));
-        ahead.truncate(self.room_ahead());
+        let (ticket, needs) = (self.open(pinned), Needs { keys, stretches });
+        let lacking = ahead().into_iter().filter(|key| self.lacks(key));
+        let ahead = lacking.take(self.room_ahead()).collect();
         let place = if is_held { self.queue.end() } else { 0 };
         self.ask_at(place, Ask::Load { table, ticket, needs, ahead, build });
         Err(ticket)
