@@ -145,7 +145,9 @@ impl Node {
     /// On the catalog's leader: takes up every declaration that is under way, drops them elsewhere.
     pub(crate) fn drive_declarations(&mut self, now: Now, out: &mut Effects<Node>) {
         if !self.leads_catalog() {
-            self.gateway.declarations.clear();
+            // The next leader asks anew. While a group is down, requests would pile up with each term.
+            let given_up = core::mem::take(&mut self.gateway.declarations).into_values();
+            given_up.flat_map(|it| it.asked.into_keys()).for_each(|number| _ = self.forget(number));
             return;
         }
         let pending: Vec<(String, u64)> = self

@@ -4,7 +4,7 @@ use super::pump::Known;
 use super::{Busy, What};
 use crate::api::ConnId;
 use crate::catalog::{CATALOG_GROUP, Change, NodeChange, Planned, Registered, Standing};
-use crate::contract::Replication;
+use crate::contract::{Replication, check_zone};
 use crate::invitation::{Invitation, Letter, Newcomer};
 use crate::proposal::Operation;
 use crate::state::Node;
@@ -22,6 +22,9 @@ fn number(word: &[u8]) -> Result<NodeId, Reply> {
     number.filter(|number| *number > 0).map(NodeId).ok_or_else(wrong)
 }
 
+/// A name in DNS, a colon and a port.
+const MAX_ADDRESS: usize = 255 + 1 + 5;
+
 impl Node {
     /// NODE and what can be asked of it.
     pub(crate) fn node_command(
@@ -37,6 +40,10 @@ impl Node {
                 return self.refresh_or(now, id, args, early, out);
             }
             let Newcomer { disk, address, zone, replaces, .. } = newcomer;
+            // It asks again, and the lost one is gone already: the catalog would take the invitation back.
+            let register = self.catalog().register();
+            let is_known = register.iter().any(|(_, it)| it.disk == Some(disk));
+            let replaces = replaces.filter(|lost| !(is_known && register.is_gone(*lost)));
             if let Some(lost) = replaces {
                 self.replaceable(now, lost)?;
             }
@@ -208,6 +215,16 @@ impl Node {
             return Err(Reply::err(format!(
                 "ERR the cluster is at feature level {}, the new node speaks {} at most: it needs a newer version",
                 self.level, newcomer.level
+            )));
+        }
+        // The register is one record, which every node writes anew with each change.
+        if !newcomer.zone.is_empty() {
+            check_zone(&newcomer.zone).map_err(|why| Reply::err(format!("ERR {}", why.message)))?;
+        }
+        let longest = newcomer.address.peer.len().max(newcomer.address.client.len());
+        if longest > MAX_ADDRESS {
+            return Err(Reply::err(format!(
+                "ERR an address of the new node has {longest} bytes: expected {MAX_ADDRESS} at most"
             )));
         }
         Ok(newcomer)

@@ -3,6 +3,7 @@
 use super::handovers::{ABD, STRICT, filled};
 use super::leaders::Cluster;
 use crate::catalog::Handover;
+use crate::gateway::Owner;
 use crate::{CATALOG_GROUP, Config};
 use stdx::{Mutant, NodeId, Planted};
 
@@ -106,6 +107,29 @@ fn a_node_that_is_struck_out_just_after_the_copy_is_not_left_unasked() {
         assert!(begins_anew(contract, Planted::NONE), "{contract}");
         assert!(!begins_anew(contract, Planted::one(Mutant::HandOverUnasked)), "{contract}");
     }
+}
+
+#[test]
+fn who_leads_no_more_asks_no_more_for_a_drop() {
+    let mut cluster = filled("REPLICATION raft N=1", |it| it);
+    let leader = cluster.leaders()[&CATALOG_GROUP];
+    let asked = |it: &Cluster| {
+        let ops = it.core(leader).gateway.ops.values();
+        ops.filter(|op| matches!(op.owner, Owner::Declaration(_))).count()
+    };
+    cluster.does("KEYSPACE MOVE q TO 5");
+    cluster.comes_to_rest();
+    cluster.crash(4);
+    cluster.ask(leader, "KEYSPACE DROP q");
+    cluster.pass(500);
+    assert_eq!(asked(&cluster), 1);
+    cluster.isolate(leader as u64 + 1);
+    cluster.pass(3_000);
+    assert_eq!(asked(&cluster), 0);
+    cluster.sides.clear();
+    cluster.start(4);
+    cluster.pass(10_000);
+    assert!(cluster.core(leader).catalog().get("q").is_none());
 }
 
 /// Soon, if clients wait.

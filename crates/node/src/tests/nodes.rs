@@ -189,6 +189,19 @@ fn who_asks_again_is_the_same_node_until_its_disk_is_another() {
 }
 
 #[test]
+fn an_heir_that_asks_again_is_the_same_node_though_the_lost_one_is_gone() {
+    let mut trio = Trio::new();
+    trio.turns(1_000);
+    trio.ask_to_join(0, newcomer(4, 77)).unwrap();
+    for _ in 0..2 {
+        trio.turns(100);
+        let heir = Newcomer { replaces: Some(NodeId(4)), ..newcomer(5, 78) };
+        assert_eq!(trio.ask_to_join(0, heir).map(|it| it.node), Ok(NodeId(5)));
+        assert!(trio.nodes[0].0.core().catalog().register().is_gone(NodeId(4)));
+    }
+}
+
+#[test]
 fn who_does_not_belong_is_told_why() {
     let mut trio = Trio::new();
     trio.turns(1_000);
@@ -202,6 +215,11 @@ fn who_does_not_belong_is_told_why() {
     let refused = trio.ask_to_join(0, old).unwrap_err();
     let levels = format!("the cluster is at feature level {LEVEL}, the new node speaks 0");
     assert!(refused.contains(&levels), "{refused}");
+    let (mut far, zone) = (newcomer(4, 9), "z".repeat(1 << 20));
+    far.address.client = zone.clone();
+    assert!(trio.ask_to_join(0, far).unwrap_err().contains("has 1048576 bytes"));
+    let refused = trio.ask_to_join(0, Newcomer { zone, ..newcomer(4, 9) }).unwrap_err();
+    assert!(refused.contains("is no zone's name"), "{refused}");
     let said = trio.run(0, 1, &["NODE JOIN please", "NODE LEAP"]);
     assert!(
         said.contains("start one by `atoll node join`") && said.contains("ERR usage: NODE LIST"),
