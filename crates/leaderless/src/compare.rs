@@ -6,6 +6,8 @@
 //! was sent, or something newer. A key that the other does not have is thereby known to have been deleted there, not
 //! to be missing.
 //!
+//! That holds only while the other forgets nothing (`sweep`).
+//!
 //! Amid writes the trees always differ, by those on their way, and to look for each would take a round trip or two. So
 //! a comparison also ends when the asker's clock has overtaken that one: it knows by then all that the other did.
 
@@ -127,7 +129,8 @@ impl Leaderless {
         let tree = &self.table.tree;
         let sums = (tree.sum(part) != sum).then(|| tree.within(part).collect());
         let (clock, (settled, horizon)) = (self.table.clock.all().clone(), self.outlook());
-        out.send(from, Message::Compared { ticket, clock, settled, horizon, sums });
+        let incarnation = self.named_incarnation();
+        out.send(from, Message::Compared { ticket, clock, settled, horizon, sums, incarnation });
         Ok(())
     }
 
@@ -135,17 +138,21 @@ impl Leaderless {
     pub(crate) fn on_compared(
         &mut self,
         now: Now,
-        from: NodeId,
+        (from, incarnation): (NodeId, Option<u64>),
         ticket: u64,
         said: (Dots, u64, Hybrid),
         sums: Option<Vec<(u64, u64)>>,
         out: &mut Effects<Leaderless>,
-    ) -> Result<bool, Ignored> {
-        let comparison = self.asked(from, ticket)?;
+    ) -> Handled {
+        let Some(comparison) = self.asked(now, (from, incarnation), ticket, out)? else {
+            return Ok(());
+        };
         let Question::Sums(part) = comparison.open else { return Err(Ignored::Malformed) };
         comparison.said.get_or_insert(said);
         let Some(theirs) = sums else {
-            return Ok(self.has_overtaken(now) || self.next_question(out));
+            let over = self.has_overtaken(now) || self.next_question(out);
+            self.compared(now, over, out);
+            return Ok(());
         };
         let theirs: BTreeMap<u64, u64> = theirs.into_iter().filter(|(b, _)| *b < 256).collect();
         let ours: BTreeMap<u64, u64> = self.table.tree.within(part).collect();
@@ -165,7 +172,9 @@ impl Leaderless {
         let comparison = self.sweep.comparison.as_mut().expect("just seen");
         self.rng.shuffle(&mut questions);
         comparison.rest.extend(questions);
-        Ok(self.next_question(out))
+        let over = self.next_question(out);
+        self.compared(now, over, out);
+        Ok(())
     }
 
     /// Another owner asks what is known here of some keys.
@@ -204,20 +213,23 @@ impl Leaderless {
         let gone = gone.filter(|hash| !here.contains_key(hash)).collect();
         let clock = &self.table.clock;
         let clock = clock.brief(self.config.spare_ranges).unwrap_or(clock.all()).clone();
-        out.send(from, Message::Fetched { ticket, last, clock, keys, gone });
+        let incarnation = self.named_incarnation();
+        out.send(from, Message::Fetched { ticket, last, clock, keys, gone, incarnation });
         Ok(())
     }
 
-    /// The answer: it is taken over, and the next question asked. True if there is none.
+    /// The answer: it is taken over, and the next question asked.
     pub(crate) fn on_fetched(
         &mut self,
         now: Now,
-        from: NodeId,
+        (from, incarnation): (NodeId, Option<u64>),
         (ticket, upto, clock): (u64, u64, Dots),
         (keys, gone): (Vec<(Bytes, Known)>, Vec<u64>),
         out: &mut Effects<Leaderless>,
-    ) -> Result<bool, Ignored> {
-        let comparison = self.asked(from, ticket)?;
+    ) -> Handled {
+        let Some(comparison) = self.asked(now, (from, incarnation), ticket, out)? else {
+            return Ok(());
+        };
         let Question::Keys(first, last) = comparison.open else { return Err(Ignored::Malformed) };
         if !(first..=last).contains(&upto) {
             return Err(Ignored::Malformed);
@@ -241,7 +253,9 @@ impl Leaderless {
                 self.take_over(now, (&place, Known::default()), (&clock, &ahead), out);
             }
         }
-        Ok(self.has_overtaken(now) || self.next_question(out))
+        let over = self.has_overtaken(now) || self.next_question(out);
+        self.compared(now, over, out);
+        Ok(())
     }
 
     /// Keeps what another knows of a key beside its `clock`. That may be long, and of it only two parts say anything
@@ -260,13 +274,25 @@ impl Leaderless {
         self.keep(now, place, &known, out);
     }
 
-    fn asked(&mut self, from: NodeId, ticket: u64) -> Result<&mut Comparison, Ignored> {
+    /// The comparison whose open question is answered; none if that ends it, since the other is another by now.
+    fn asked(
+        &mut self,
+        now: Now,
+        (from, incarnation): (NodeId, Option<u64>),
+        ticket: u64,
+        out: &mut Effects<Leaderless>,
+    ) -> Result<Option<&mut Comparison>, Ignored> {
         let comparison = self.sweep.comparison.as_mut().ok_or(Ignored::NotAsked)?;
         if comparison.with != from || comparison.ticket != ticket {
             return Err(Ignored::NotAsked);
         }
         comparison.tries = 0;
-        Ok(comparison)
+        let is_another = *self.sweep.heard.entry(from).or_insert(incarnation) != incarnation;
+        if is_another && !self.config.planted.is(Mutant::SweepAcrossForgetting) {
+            self.give_up_comparison(now, out);
+            return Ok(None);
+        }
+        Ok(self.sweep.comparison.as_mut())
     }
 
     /// Whether all has arrived that the other had at first, and more. Trees show what clocks cannot, such as keys that

@@ -1,6 +1,6 @@
 //! What a replica is told when it starts.
 
-use protocol::{NodeId, NodeSet};
+use protocol::{Mutant, NodeId, NodeSet};
 use stdx::{Duration, Planted};
 
 /// What a replica is told when it starts.
@@ -101,6 +101,12 @@ impl Config {
     /// Whether a replica is an owner, or will be one.
     pub(crate) fn keeps(&self, id: NodeId) -> bool {
         self.owners.contains(id) || self.learner == Some(id)
+    }
+
+    /// Whether it counts towards W. One that was asked may be neither an owner nor the learner by now.
+    pub(crate) fn counts(&self, id: NodeId) -> bool {
+        let any = self.sloppy || self.planted.is(Mutant::CountFormerLearner);
+        self.owners.contains(id) || any && self.learner != Some(id)
     }
 
     /// All of these.

@@ -110,8 +110,8 @@ impl Leaderless {
         (ticket, first, most): (u64, u64, u64),
         out: &mut Effects<Leaderless>,
     ) -> Handled {
-        if !self.config.owns() {
-            return Err(Ignored::Malformed);
+        if !self.is_read() {
+            return Err(Ignored::NotAnOwner);
         }
         out.send(from, self.listed(ticket, first, most));
         Ok(())

@@ -16,6 +16,7 @@ use crate::state::Timer;
 use crate::step::Handled;
 use crate::sweep::Sweep;
 use crate::{Config, Ignored, Leaderless, Members, Message, Record};
+use alloc::vec::Vec;
 use clock::Dots;
 use protocol::{Effects, Mutant, NodeId, Now, quorum};
 use stdx::Litter;
@@ -45,7 +46,7 @@ impl Leaderless {
 
     /// Nodes have come or gone, or keys have other owners. A sweep that is under way has asked others than these, and
     /// proves nothing.
-    pub(crate) fn meet(&mut self, now: Now, members: Members) {
+    pub(crate) fn meet(&mut self, now: Now, members: Members, out: &mut Effects<Leaderless>) {
         let Members { owners, learner, others, leaves, gives } = members;
         assert!(!owners.is_empty(), "a partition without owners");
         assert!(learner.is_none_or(|id| !owners.contains(id)), "an owner learns to be one");
@@ -55,11 +56,15 @@ impl Leaderless {
         for operation in self.operations.values_mut() {
             if let Task::Spread { missing, acks, .. } = &mut operation.task {
                 // What is on its way goes to those who are to have it now.
-                let instead = |id| missing.get(&id).copied().flatten();
+                let instead =
+                    |id| missing.get(&id).copied().flatten().filter(|by| !keepers.contains(*by));
                 let lack = keepers.iter().filter(|id| !acks.contains(*id));
                 *missing = lack.map(|id| (id, instead(id))).collect();
             }
         }
+        // The learner that has a write may be an owner now, and nobody else be left to answer.
+        let tickets: Vec<u64> = self.operations.iter().map(|(ticket, _)| ticket).collect();
+        tickets.into_iter().for_each(|ticket| self.count_acks(now, ticket, out));
         (self.sweep, self.cleaning) = (Sweep::default(), None);
         self.met = Default::default();
         self.timers.set(Timer::Clean, None);
@@ -148,6 +153,8 @@ impl Leaderless {
         core::mem::take(&mut self.table).throw_into(&mut self.litter);
         self.log.forget_keys(self.hints.iter().filter_map(|(_, it)| it.at), &mut self.litter);
         self.touched = None;
+        self.incarnation += 1;
+        self.compared.clear();
         assert!(!self.is_retired(), "it has forgotten, and knows something");
     }
 

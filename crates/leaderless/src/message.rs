@@ -100,6 +100,8 @@ pub enum Message {
         settled: u64,
         /// It will write nothing with an earlier stamp, and has nothing on its way with one.
         horizon: Hybrid,
+        /// Within one of these its table loses no knowledge. None if some replica would not understand it.
+        incarnation: Option<u64>,
     },
     /// Anti-entropy: do you hold the same in a part of the keys?
     Compare {
@@ -124,6 +126,8 @@ pub enum Message {
         horizon: Hybrid,
         /// None if the sums are equal; else those of the parts within, without the empty ones.
         sums: Option<Vec<(u64, u64)>>,
+        /// As in `Owes`.
+        incarnation: Option<u64>,
     },
     /// Anti-entropy: what do you know of the keys with these hashes, other than I?
     Fetch {
@@ -149,6 +153,8 @@ pub enum Message {
         keys: Vec<(Bytes, Known)>,
         /// Hashes of the asker's keys of which there is nothing.
         gone: Vec<u64>,
+        /// As in `Owes`.
+        incarnation: Option<u64>,
     },
     /// To oneself: dots up to this one may be given.
     Reserved {
@@ -221,11 +227,14 @@ wire_enum!(Message, version 1 {
     4 => Stored { ticket },
     18 => Owing { ticket, stamp, fence } if fence.is_some(),
     5 => Owing { ticket, stamp, fence: absent },
-    6 => Owes { ticket, hints, settled, horizon },
+    22 => Owes { ticket, hints, settled, horizon, incarnation } if incarnation.is_some(),
+    6 => Owes { ticket, hints, settled, horizon, incarnation: absent },
     7 => Compare { ticket, part, sum, stamp },
-    8 => Compared { ticket, clock, settled, horizon, sums },
+    20 => Compared { ticket, clock, settled, horizon, sums, incarnation } if incarnation.is_some(),
+    8 => Compared { ticket, clock, settled, horizon, sums, incarnation: absent },
     9 => Fetch { ticket, first, last, have },
-    10 => Fetched { ticket, last, clock, keys, gone },
+    21 => Fetched { ticket, last, clock, keys, gone, incarnation } if incarnation.is_some(),
+    10 => Fetched { ticket, last, clock, keys, gone, incarnation: absent },
     11 => Reserved { upto },
     12 => Leave { ticket, clock },
     13 => Left { ticket },

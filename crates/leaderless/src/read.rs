@@ -101,6 +101,11 @@ impl Leaderless {
         known
     }
 
+    /// Whether its table may be read. Not as a learner's: that may be a former owner's, and empty.
+    pub(crate) fn is_read(&self) -> bool {
+        self.is_owner() || self.config.owns() && self.config.planted.is(Mutant::ReadAtLearner)
+    }
+
     /// Another replica asks.
     pub(crate) fn on_asked(
         &mut self,
@@ -111,7 +116,7 @@ impl Leaderless {
     ) -> Handled {
         // Who takes it for an owner still would count what it has forgotten, or missed since, as an owner's word.
         let stands_in = self.config.sloppy && self.config.staleness.is_none();
-        if !stands_in && !self.config.owns() {
+        if !stands_in && !self.is_read() {
             return Err(Ignored::NotAnOwner);
         }
         self.answer(now, from, (ticket, &place(key), how), out);
@@ -261,7 +266,10 @@ impl Leaderless {
             Task::List { need, heard, .. } => Failure::TooFew { have: heard.len(), need },
             Task::Spread { answered: Some(_), .. } => return,
             Task::Repair { need, holders, .. } => Failure::TooFew { have: holders.len(), need },
-            Task::Spread { need, acks, .. } => Failure::Unknown { have: acks.len(), need },
+            Task::Spread { need, acks, .. } => Failure::Unknown {
+                have: acks.iter().filter(|id| self.config.counts(*id)).count(),
+                need,
+            },
         };
         // Early: it says only what was not heard.
         out.output_early(Output::Failed { context, failure });

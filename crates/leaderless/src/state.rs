@@ -27,6 +27,9 @@ pub struct Leaderless {
     pub(crate) config: Config,
     /// What an owner knows; empty elsewhere.
     pub(crate) table: Table,
+    /// Another after each start, and each time that the table is forgotten; and whether answers say it (`sweep`).
+    pub(crate) incarnation: u64,
+    pub(crate) incarnations: bool,
     /// Where the latest wins: what has lost.
     pub(crate) quarantine: Quarantine,
     /// What is kept for owners; empty at owners.
@@ -113,8 +116,12 @@ impl Leaderless {
     pub(crate) fn new(config: Config, now: Now, mut rng: Prng) -> Leaderless {
         assert!(!config.owners.is_empty(), "a partition without owners");
         assert!(config.staleness.is_none() || !config.sloppy, "a bound that nobody can keep");
+        // Answers to what an earlier life has asked are answers to nothing.
+        let tickets = rng.next_u64() >> 16;
         let mut core = Leaderless {
             table: Table::default(),
+            incarnation: tickets,
+            incarnations: true,
             quarantine: Quarantine::default(),
             hints: Hints::default(),
             litter: Litter::default(),
@@ -135,8 +142,7 @@ impl Leaderless {
             fences: true,
             fenced: Dots::default(),
             counter: Counter::default(),
-            // Answers to what an earlier life has asked are answers to nothing.
-            tickets: rng.next_u64() >> 16,
+            tickets,
             log: Log::default(),
             rng,
             touched: None,

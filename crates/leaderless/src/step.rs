@@ -75,7 +75,7 @@ impl Leaderless {
                 self.on_list(now, context, (first, most), (answers, floor), out)
             }
             Request::Members(members) => {
-                self.meet(now, members);
+                self.meet(now, members, out);
                 Ok(())
             }
             Request::Sweep => self.sweep_anew(now),
@@ -121,26 +121,22 @@ impl Leaderless {
                 self.hear(now, stamp);
                 self.on_owing(from, (ticket, fence), out)
             }
-            Message::Owes { ticket, hints, settled, horizon } => {
-                self.on_owes(now, from, (ticket, hints), (settled, horizon), out)
+            Message::Owes { ticket, hints, settled, horizon, incarnation } => {
+                self.on_owes(now, (from, incarnation), (ticket, hints), (settled, horizon), out)
             }
             Message::Compare { ticket, part, sum, stamp } => {
                 self.hear(now, stamp);
                 self.on_compare(from, (ticket, part, sum), out)
             }
-            Message::Compared { ticket, clock, settled, horizon, sums } => {
+            Message::Compared { ticket, clock, settled, horizon, sums, incarnation } => {
                 let said = (clock, settled, horizon);
-                let over = self.on_compared(now, from, ticket, said, sums, out)?;
-                self.compared(now, over, out);
-                Ok(())
+                self.on_compared(now, (from, incarnation), ticket, said, sums, out)
             }
             Message::Fetch { ticket, first, last, have } => {
                 self.on_fetch(from, ticket, (first, last), have, out)
             }
-            Message::Fetched { ticket, last, clock, keys, gone } => {
-                let over = self.on_fetched(now, from, (ticket, last, clock), (keys, gone), out)?;
-                self.compared(now, over, out);
-                Ok(())
+            Message::Fetched { ticket, last, clock, keys, gone, incarnation } => {
+                self.on_fetched(now, (from, incarnation), (ticket, last, clock), (keys, gone), out)
             }
             Message::List { ticket, first, most } => {
                 self.on_asked_list(from, (ticket, first, most), out)

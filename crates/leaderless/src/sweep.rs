@@ -4,6 +4,9 @@
 //! A sweep is whole if everybody has answered and nobody held a hint. Then everything that was acknowledged before it
 //! began is known here: it was on a disk by then; a hint of it has come home, or there was none; and after that every
 //! owner was asked.
+//!
+//! All that holds only while the others forget nothing. One that is retired does (`members`), and may be a learner again
+//! before this one has heard of either. So answers name their *incarnation*, and a sweep hears one of each replica.
 
 use crate::compare::Comparison;
 use crate::state::Timer;
@@ -50,6 +53,8 @@ pub(crate) struct Sweep {
     pub(crate) ticket: u64,
     /// Who has yet to answer it.
     waiting: NodeSet,
+    /// Which incarnation of each replica has answered first.
+    pub(crate) heard: BTreeMap<NodeId, Option<u64>>,
     /// Owners still to be compared with.
     rest: Vec<NodeId>,
     /// The comparison under way.
@@ -81,6 +86,15 @@ impl Sweep {
 }
 
 impl Leaderless {
+    /// Whether all replicas understand incarnations. Without them a sweep goes on with one that has forgotten.
+    pub fn set_incarnations(&mut self, incarnations: bool) {
+        self.incarnations = incarnations;
+    }
+
+    pub(crate) fn named_incarnation(&self) -> Option<u64> {
+        self.incarnations.then_some(self.incarnation)
+    }
+
     /// It is time for the next sweep, or somebody did not answer.
     pub(crate) fn sweep_due(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         if !self.config.owns() {
@@ -96,10 +110,8 @@ impl Leaderless {
                 self.be_patient(now);
                 return self.compare(out);
             }
-            let given_up = self.sweep.comparison.take().expect("just seen");
-            self.silent.insert(given_up.with);
-            self.sweep.found = None;
-            return self.next_owner(now, out);
+            self.silent.insert(comparison.with);
+            return self.give_up_comparison(now, out);
         }
         if !self.sweep.waiting.is_empty() && self.sweep.insists() {
             return self.ask_for_hints(now, out);
@@ -124,6 +136,7 @@ impl Leaderless {
         let guests = core::mem::take(&mut self.guests);
         let sweep = &mut self.sweep;
         (sweep.news, sweep.ticket) = (false, ticket);
+        sweep.heard.clear();
         sweep.found = (self.hints.len() == 0).then(Whole::default);
         sweep.rest = rest.iter().chain(guests.iter()).collect();
         self.rng.shuffle(&mut sweep.rest);
@@ -165,8 +178,8 @@ impl Leaderless {
         let is_covered = fence.is_none_or(|fence| self.raise(&fence, out));
         // What a retired owner knows is as good as a hint; so is what one knows whom the sweep passes over.
         let hints = self.hints.len() as u64 + u64::from(self.is_retired() || !is_covered);
-        let (settled, horizon) = self.outlook();
-        out.send(from, Message::Owes { ticket, hints, settled, horizon });
+        let ((settled, horizon), incarnation) = (self.outlook(), self.named_incarnation());
+        out.send(from, Message::Owes { ticket, hints, settled, horizon, incarnation });
         Ok(())
     }
 
@@ -174,7 +187,7 @@ impl Leaderless {
     pub(crate) fn on_owes(
         &mut self,
         now: Now,
-        from: NodeId,
+        (from, incarnation): (NodeId, Option<u64>),
         (ticket, hints): (u64, u64),
         said: (u64, Hybrid),
         out: &mut Effects<Leaderless>,
@@ -182,6 +195,7 @@ impl Leaderless {
         if ticket != self.sweep.ticket || !self.sweep.waiting.remove(from) {
             return Err(Ignored::NotAsked);
         }
+        self.sweep.heard.insert(from, incarnation);
         if hints > 0 && !self.config.planted.is(Mutant::CloseDespiteHints) {
             self.sweep.found = None;
         }
@@ -192,6 +206,12 @@ impl Leaderless {
             self.next_owner(now, out);
         }
         Ok(())
+    }
+
+    /// What it has fetched stays; the other's clock is not taken over, and the sweep is not whole.
+    pub(crate) fn give_up_comparison(&mut self, now: Now, out: &mut Effects<Leaderless>) {
+        (self.sweep.comparison, self.sweep.found) = (None, None);
+        self.next_owner(now, out);
     }
 
     /// Compares itself with the next owner, or ends the sweep.

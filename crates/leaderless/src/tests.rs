@@ -1,6 +1,7 @@
 //! Scripts (testdata), bytes (golden), small rules (units), and random worlds in which each planted bug is found.
 
 mod away;
+mod cancels;
 mod explosion;
 mod far;
 #[path = "../../sim/tests/shared/golden.rs"]

@@ -277,11 +277,7 @@ impl Leaderless {
         if matches!(operation.task, Task::Repair { .. }) {
             return self.on_repaired(from, ticket, out);
         }
-        let context = operation.context;
-        let Task::Spread {
-            need, write, dot, replaced, acks, missing, begun, had, answered, ..
-        } = &mut operation.task
-        else {
+        let Task::Spread { acks, missing, begun, had, .. } = &mut operation.task else {
             return Err(Ignored::Malformed);
         };
         if !operation.asked.contains(from) || !acks.insert(from) {
@@ -293,20 +289,31 @@ impl Leaderless {
             had.push(*begun + now.mono.since(*begun) / 2);
         }
         assert!(had.len() <= acks.len(), "owners had it that never said so");
-        let learnt = self.config.learner.is_some_and(|learner| acks.contains(learner));
-        let counted = acks.len() - usize::from(learnt);
+        self.count_acks(now, ticket, out);
+        Ok(())
+    }
+
+    /// A write is answered when enough have it, and ends when all do.
+    pub(crate) fn count_acks(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
+        let operation = self.operations.get_mut(&ticket).expect("it is under way");
+        let context = operation.context;
+        let Task::Spread { need, write, dot, replaced, acks, missing, answered, .. } =
+            &mut operation.task
+        else {
+            return;
+        };
+        let counted = acks.iter().filter(|id| self.config.counts(*id)).count();
         assert!(counted <= acks.len(), "more count than have it");
-        let (enough, over) = (counted >= *need && answered.is_none(), missing.is_empty());
-        if enough {
+        if counted >= *need && answered.is_none() {
             *answered = Some(now.mono);
             // Early: so many disks have it, this one among them only if it said so itself.
             let (dot, replaced, seen) = (*dot, *replaced, write.seen.clone());
-            let holders = acks.clone();
+            let holds = |id: &NodeId| self.config.counts(*id) || self.config.keeps(*id);
+            let holders = acks.iter().filter(holds).collect();
             out.output_early(Output::Written { context, dot, replaced, seen, holders });
         }
-        if over {
+        if missing.is_empty() && answered.is_some() {
             self.end(ticket);
         }
-        Ok(())
     }
 }

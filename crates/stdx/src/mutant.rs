@@ -239,6 +239,12 @@ pub enum Mutant {
     AdoptClockEarly,
     /// leaderless: amid writes a comparison ends early, whatever the other's clock had.
     CompareHalfway,
+    /// leaderless: a sweep goes on with a replica that has forgotten its keys meanwhile.
+    SweepAcrossForgetting,
+    /// leaderless: a learner answers reads.
+    ReadAtLearner,
+    /// leaderless: a learner counts towards W once its move is given up.
+    CountFormerLearner,
     /// leaderless, abd: all are waited for equally long, however far or busy they are.
     FixedPatience,
     /// leaderless: a sweep counts as whole although somebody still holds hints.

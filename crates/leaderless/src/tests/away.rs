@@ -19,7 +19,7 @@ pub(super) struct Cluster {
     pub sent: usize,
     now: Now,
     mail: VecDeque<(NodeId, NodeId, Message)>,
-    outputs: Vec<Output>,
+    pub outputs: Vec<Output>,
 }
 
 impl Cluster {
@@ -58,8 +58,13 @@ impl Cluster {
         self.mail.extend(sends.map(|(to, message)| (NodeId(id), to, message)));
     }
 
+    pub(super) fn deliver_one(&mut self) {
+        let (from, to, message) = self.mail.pop_front().expect("something is on its way");
+        self.step(to.0, Input::Message { from, message });
+    }
+
     /// What is on its way when it is `done` is lost.
-    fn deliver(&mut self, done: &impl Fn(&Cluster) -> bool) {
+    pub(super) fn deliver(&mut self, done: &impl Fn(&Cluster) -> bool) {
         while let Some((from, to, message)) = self.mail.pop_front() {
             if !done(self) {
                 self.sent += wire::encode(&message).len();

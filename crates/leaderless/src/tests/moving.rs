@@ -17,12 +17,15 @@ pub(super) struct Catalog {
     /// Who is to own keys, and whose.
     pub move_underway: Option<(NodeId, NodeId)>,
     pub heard: Heard,
+    /// How many moves were given up.
+    pub cancels: u64,
 }
 
 impl Catalog {
     pub(super) fn new(owners: &NodeSet, all: &NodeSet) -> Catalog {
         let (owners, all) = (owners.clone(), all.clone());
-        let catalog = Catalog { all, owners, move_underway: None, heard: Heard::default() };
+        let catalog =
+            Catalog { all, owners, move_underway: None, heard: Heard::default(), cancels: 0 };
         let first = catalog.all.iter().map(|id| (id, catalog.members())).collect();
         *catalog.heard.borrow_mut() = first;
         catalog
@@ -42,8 +45,12 @@ impl Catalog {
         Config { learner, ..Config::new(id, owners, others) }
     }
 
-    /// Somebody else is to own keys.
+    /// Somebody else is to own keys; or, now and then, not after all.
     pub(super) fn announce(&mut self, prng: &mut Prng) {
+        if self.move_underway.take_if(|_| prng.chance(1, 12)).is_some() {
+            self.cancels += 1;
+            return;
+        }
         let others: Vec<NodeId> = self.all.iter().filter(|id| !self.owners.contains(*id)).collect();
         if self.move_underway.is_none() && !others.is_empty() {
             let owners: Vec<NodeId> = self.owners.iter().collect();

@@ -45,15 +45,23 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
         },
         Message::Stored { ticket },
         Message::Owing { ticket, stamp, fence: None },
-        Message::Owes { ticket, hints: 3, settled, horizon: stamp },
+        Message::Owes { ticket, hints: 3, settled, horizon: stamp, incarnation: None },
         Message::Compare { ticket, part, sum: u64::MAX, stamp },
-        Message::Compared { ticket, clock: clock.clone(), settled, horizon: stamp, sums: None },
+        Message::Compared {
+            ticket,
+            clock: clock.clone(),
+            settled,
+            horizon: stamp,
+            sums: None,
+            incarnation: None,
+        },
         Message::Compared {
             ticket,
             clock: clock.clone(),
             settled,
             horizon: stamp,
             sums: Some(vec![(7, 1 << 60)]),
+            incarnation: None,
         },
         Message::Fetch { ticket, first: 5, last: u64::MAX, have: vec![(6, 7)] },
         Message::Fetched {
@@ -62,6 +70,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
             clock: clock.clone(),
             keys: vec![(key.clone(), known.clone())],
             gone: vec![8],
+            incarnation: None,
         },
         Message::Reserved { upto: 1 << 16 },
     ];
@@ -99,5 +108,18 @@ fn bytes_are_pinned() {
     made.push(line(&Message::Store { ticket, key, known, owed: None, is_new: true }));
     let key = b"cart:7".as_slice().into();
     made.push(line(&Message::Read { ticket, key, alone: false, outline: true }));
+    let (clock, horizon, incarnation) = (Dots::default, Hybrid::default(), Some(1 << 40));
+    let (settled, sums) = (9, None);
+    made.push(line(&Message::Compared {
+        ticket,
+        clock: clock(),
+        settled,
+        horizon,
+        sums,
+        incarnation,
+    }));
+    let (last, keys, gone) = (1 << 50, Vec::new(), vec![8]);
+    made.push(line(&Message::Fetched { ticket, last, clock: clock(), keys, gone, incarnation }));
+    made.push(line(&Message::Owes { ticket, hints: 3, settled, horizon, incarnation }));
     golden::check(&made);
 }

@@ -152,7 +152,7 @@ fn nonsense(prng: &mut Prng) -> Message {
         },
         2 => Message::Store { ticket, key, known, owed: Some(NodeId(1)), is_new: false },
         3 => Message::Stored { ticket },
-        4 => Message::Owes { ticket, hints: 0, settled, horizon: stamp },
+        4 => Message::Owes { ticket, hints: 0, settled, horizon: stamp, incarnation: Some(some) },
         5 => Message::Compare { ticket, part, sum: 1, stamp },
         6 => Message::Compared {
             ticket,
@@ -160,13 +160,21 @@ fn nonsense(prng: &mut Prng) -> Message {
             settled,
             horizon: stamp,
             sums: Some(std::vec![(some, 1)]),
+            incarnation: Some(some),
         },
         9 => Message::Leave { ticket, clock },
         10 => Message::Left { ticket },
         7 => Message::Fetch { ticket, first: some, last: 9, have: std::vec![(some, 1)] },
         _ => {
             let keys = std::vec![(key, known)];
-            Message::Fetched { ticket, last: some, clock, keys, gone: std::vec![some] }
+            Message::Fetched {
+                ticket,
+                last: some,
+                clock,
+                keys,
+                gone: std::vec![some],
+                incarnation: Some(some),
+            }
         }
     }
 }

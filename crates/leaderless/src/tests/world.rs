@@ -26,6 +26,7 @@ pub(super) struct Seen {
     pub released: u64,
     pub tombstones: u64,
     pub moves: u64,
+    pub cancels: u64,
     pub briefs: u64,
 }
 
@@ -243,6 +244,7 @@ impl Trial {
         let Mood { crash, restart, cut, echo, moves, .. } = self.mood;
         if self.prng.chance(moves, 1000) {
             self.catalog.announce(&mut self.prng);
+            self.seen.cancels = self.catalog.cancels;
         } else if moves > 0 && self.prng.chance(1, 20) {
             self.follow(node);
         }
@@ -638,9 +640,10 @@ fn random_worlds_lose_nothing_and_converge() {
         sum.released += seen.released;
         sum.tombstones += seen.tombstones;
         sum.moves += seen.moves;
+        sum.cancels += seen.cancels;
         sum.briefs += seen.briefs;
     }
-    assert!(sum.briefs > 1000, "{sum:?}");
+    assert!(sum.briefs > 1000 && sum.cancels > 50, "{sum:?}");
     assert!(sum.written > 3000 && sum.read > 3000 && sum.failed > 100, "{sum:?}");
     assert!(sum.siblings > 300 && sum.hints > 300 && sum.repairs > 300, "{sum:?}");
     assert!(sum.lost_records > 50 && sum.restarts > 100, "{sum:?}");

@@ -187,6 +187,7 @@ impl Step<'_> {
                 core.trust_clock(self.trusts_clock);
                 core.set_fences(self.level >= crate::level::FENCED_GAPS);
                 core.set_outlines(self.level >= crate::level::OUTLINES);
+                core.set_incarnations(self.level >= crate::level::INCARNATIONS);
                 self.step(core, input, &mut effects.versions.0, out)
             }
             (Core::Registers(core), Word::Registers(input)) => {
