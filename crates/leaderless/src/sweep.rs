@@ -5,7 +5,7 @@
 //! began is known here: it was on a disk by then; a hint of it has come home, or there was none; and after that every
 //! owner was asked.
 //!
-//! All that holds only while the others forget nothing. One that is retired does (`members`), and may be a learner again
+//! That holds only while the others forget nothing. One that is retired does (`members`), and may be a learner again
 //! before this one has heard of either. So answers name their *incarnation*, and a sweep hears one of each replica.
 
 use crate::compare::Comparison;
