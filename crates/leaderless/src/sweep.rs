@@ -195,7 +195,8 @@ impl Leaderless {
         if ticket != self.sweep.ticket || !self.sweep.waiting.remove(from) {
             return Err(Ignored::NotAsked);
         }
-        self.sweep.heard.insert(from, incarnation);
+        let before = self.sweep.heard.insert(from, incarnation);
+        assert!(before.is_none(), "it was waited for, and had answered");
         if hints > 0 && !self.config.planted.is(Mutant::CloseDespiteHints) {
             self.sweep.found = None;
         }
@@ -210,6 +211,7 @@ impl Leaderless {
 
     /// What it has fetched stays; the other's clock is not taken over, and the sweep is not whole.
     pub(crate) fn give_up_comparison(&mut self, now: Now, out: &mut Effects<Leaderless>) {
+        assert!(self.sweep.comparison.is_some(), "there is none to give up");
         (self.sweep.comparison, self.sweep.found) = (None, None);
         self.next_owner(now, out);
     }

@@ -309,7 +309,8 @@ impl Leaderless {
             // Early: so many disks have it, this one among them only if it said so itself.
             let (dot, replaced, seen) = (*dot, *replaced, write.seen.clone());
             let holds = |id: &NodeId| self.config.counts(*id) || self.config.keeps(*id);
-            let holders = acks.iter().filter(holds).collect();
+            let holders: NodeSet = acks.iter().filter(holds).collect();
+            assert!(holders.len() >= *need, "it names fewer than it has promised");
             out.output_early(Output::Written { context, dot, replaced, seen, holders });
         }
         if missing.is_empty() && answered.is_some() {
