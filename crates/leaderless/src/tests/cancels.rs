@@ -2,7 +2,7 @@
 
 use super::away::Cluster;
 use super::limits::key;
-use crate::{Failure, Members, Output, Request};
+use crate::{Failure, Ignored, Members, Message, Output, Request};
 use clock::Dots;
 use protocol::{Input, Mutant, NodeId, NodeSet, Planted};
 
@@ -113,6 +113,20 @@ fn a_former_owner_that_learns_again_is_not_read() {
         matches!(&cluster.outputs[0], Output::Read { known, .. } if known.standing.is_empty())
     });
     assert_eq!(is_missed, [false, true]);
+}
+
+#[test]
+fn nor_does_it_list_or_vouch_for_what_it_has_forgotten() {
+    let mut cluster = Cluster::strict(Planted::NONE);
+    cluster.fill(2, 0..1, 3);
+    assert!(cluster.until(&[3], |it| !it.core(3).compared.is_empty()));
+    cluster.tell(&FIRST, [1, 2, 4], None);
+    assert!(cluster.until(&[3], |it| it.core(3).clock().is_empty()));
+    cluster.tell(&FIRST, [1, 2, 4], Some(3));
+    assert!(cluster.core(3).compared.is_empty());
+    let message = Message::List { ticket: 1, first: 0, most: 10 };
+    cluster.step(3, Input::Message { from: NodeId(4), message });
+    assert_eq!(cluster.core(3).ignored(), Some(Ignored::NotAnOwner));
 }
 
 #[test]
