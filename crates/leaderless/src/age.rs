@@ -41,7 +41,14 @@ impl Config {
         if self.sloppy {
             return None;
         }
-        let owners = ages.iter().filter(|(id, _)| self.owners.contains(**id));
+        let before = self.age_without(self.learner, ages)?;
+        let after = self.replaced.map_or(Some(before), |id| self.age_without(Some(id), ages))?;
+        Some(before.max(after))
+    }
+
+    /// The same by the owners on one side of a joint configuration.
+    fn age_without(&self, other: Option<NodeId>, ages: &Ages) -> Option<Duration> {
+        let owners = ages.iter().filter(|(id, _)| self.keeps(**id) && other != Some(**id));
         let mut known: Vec<Duration> = owners.map(|(_, age)| *age).collect();
         known.sort_unstable();
         assert!(self.acks > 0, "acknowledged by nobody");

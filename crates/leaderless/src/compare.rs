@@ -92,7 +92,7 @@ impl Leaderless {
         let question = match &mut comparison.open {
             Question::Sums(part) => {
                 let (sum, stamp) = (self.table.tree.sum(*part), self.stamp);
-                Message::Compare { ticket, part: *part, sum, stamp }
+                Message::Compare { ticket, part: *part, sum, stamp, under: self.config.under() }
             }
             Question::Keys(first, last) => {
                 let keys = self.table.between(*first, *last).map(|(p, held)| (p, sum(&held.known)));

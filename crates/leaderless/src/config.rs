@@ -1,5 +1,6 @@
 //! What a replica is told when it starts.
 
+use crate::Members;
 use protocol::{Mutant, NodeId, NodeSet};
 use stdx::{Duration, Planted};
 
@@ -8,10 +9,14 @@ use stdx::{Duration, Planted};
 pub struct Config {
     /// This replica.
     pub id: NodeId,
+    /// See [`crate::Members::epoch`].
+    pub epoch: u64,
     /// The N that keep the data.
     pub owners: NodeSet,
     /// One that will be an owner soon (`members`).
     pub learner: Option<NodeId>,
+    /// See [`crate::Members::replaced`].
+    pub replaced: Option<NodeId>,
     /// The others. They coordinate, and keep hints for owners that are not there.
     pub others: NodeSet,
     /// This replica will be gone soon: it takes no more hints.
@@ -62,8 +67,10 @@ impl Config {
     pub fn new(id: NodeId, owners: NodeSet, others: NodeSet) -> Config {
         Config {
             id,
+            epoch: 0,
             owners,
             learner: None,
+            replaced: None,
             others,
             leaves: false,
             gives: false,
@@ -87,6 +94,13 @@ impl Config {
         }
     }
 
+    /// The same among other members.
+    #[must_use]
+    pub fn among(self, members: Members) -> Config {
+        let Members { epoch, owners, learner, replaced, others, leaves, gives } = members;
+        Config { epoch, owners, learner, replaced, others, leaves, gives, ..self }
+    }
+
     /// How long so many bytes take that were fetched, at the rate that is allowed.
     pub(crate) fn takes(&self, bytes: usize) -> Duration {
         let micros = (bytes as u64).saturating_mul(1_000_000).checked_div(self.fetch_rate);
@@ -106,7 +120,12 @@ impl Config {
     /// Whether it counts towards W. One that was asked may be neither an owner nor the learner by now.
     pub(crate) fn counts(&self, id: NodeId) -> bool {
         let any = self.sloppy || self.planted.is(Mutant::CountFormerLearner);
-        self.owners.contains(id) || any && self.learner != Some(id)
+        self.votes(id) || any && self.learner != Some(id)
+    }
+
+    /// For how many those count that have something.
+    pub(crate) fn tally(&self, holders: &NodeSet) -> usize {
+        self.weigh(holders.iter().filter(|id| self.counts(*id)))
     }
 
     /// All of these.

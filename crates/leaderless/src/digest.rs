@@ -23,6 +23,7 @@ impl Leaderless {
         (self.counter.given, self.counter.written, &self.silent).hash(into);
         self.counter.waiting().for_each(|context| context.hash(into));
         (&self.config.owners, self.config.learner, &self.met, &self.guests).hash(into);
+        (self.config.epoch, self.config.replaced).hash(into);
         for (_, operation) in self.operations.iter() {
             (operation.context, &operation.asked).hash(into);
             match &operation.task {

@@ -309,7 +309,8 @@ impl Leaderless {
             }
             self.hints.offers.insert(ticket, offer);
             // After it is durable here: else it could be known there alone, and forgotten as a hint.
-            out.send(to, Message::Store { ticket, key: place.1, known, owed: None, is_new: false });
+            let (key, under) = (place.1, self.config.under());
+            out.send(to, Message::Store { ticket, key, known, owed: None, is_new: false, under });
         }
     }
 

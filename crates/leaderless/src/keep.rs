@@ -3,7 +3,7 @@
 use crate::log::Thing;
 use crate::table::Place;
 use crate::{Known, Leaderless, Record};
-use protocol::{Effects, Now};
+use protocol::{Effects, Mutant, Now};
 
 impl Leaderless {
     /// When the log is durable up to there, so is all that is known here of a key.
@@ -75,7 +75,9 @@ impl Leaderless {
     /// Persists the clock.
     pub(crate) fn write_clock(&mut self, out: &mut Effects<Leaderless>) {
         let (seen, given) = (self.table.clock.all().clone(), self.counter.written);
-        let record = Record::Clock { seen, given, fenced: self.fenced.clone() };
+        let under = self.config.under().filter(|_| !self.config.planted.is(Mutant::ForgetEpoch));
+        let record = Record::Clock { seen, given, fenced: self.fenced.clone(), under };
+        self.written_epoch = self.config.epoch;
         self.log.wrote(out.reached(), None, &record);
         out.persist(record);
     }

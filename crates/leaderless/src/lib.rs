@@ -21,6 +21,7 @@
 //! | | which part of a clock in pieces goes with one key | `seen` |
 //! | | where the latest wins: what has lost | `beaten` |
 //! | | keys get other owners | `members` |
+//! | | quorums that meet meanwhile | `epoch` |
 //! | | some keys go to another partition | `slice` |
 //! | | where dots come from | `counter` |
 //! | | which records are needed; coming back from them | `log`, `recover` |
@@ -36,6 +37,7 @@
 //!   rises from the dead: a write that comes late is recognised, whatever became of its key.
 //! - Copies merge to the same whatever they hear, in whatever order and however often (`clock::Siblings`).
 //! - A write that was acknowledged stands at every owner in the end, or was replaced by one whose writer had seen it.
+//! - Where the host numbers configurations, a question is answered only under that of its asker.
 //! - Dots come from one durable counter for each replica, never for each key.
 //! - What others are told, and what is acknowledged, is durable here. Questions and writes leave early: nobody counts
 //!   on them before an answer. A read waits only for the records that it rests on.
@@ -53,6 +55,7 @@ mod config;
 mod counter;
 mod digest;
 mod due;
+mod epoch;
 mod fence;
 mod hints;
 mod keep;
@@ -80,6 +83,7 @@ mod tests;
 
 pub use beaten::Beaten;
 pub use config::Config;
+pub use epoch::{Configuration, Under};
 pub use fence::Fence;
 pub use list::{hash, outline};
 pub use message::{Failure, Known, Members, Message, Output, Part, Record, Request, Version};

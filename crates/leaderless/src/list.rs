@@ -68,10 +68,11 @@ impl Leaderless {
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::List { need, most, heard, .. } = &operation.task else { return };
         assert!(heard.len() <= operation.asked.len(), "more have answered than were asked");
-        let is_behind = heard.len() >= *need;
-        let owners = order.into_iter().filter(|id| self.config.owners.contains(*id));
+        let is_behind = self.config.weigh(heard.keys().copied()) >= *need;
+        let owners = order.into_iter().filter(|id| self.config.votes(*id));
         let left: Vec<NodeId> = owners.filter(|id| is_behind || !heard.contains_key(id)).collect();
-        let wanted = if operation.asked.is_empty() { *need } else { left.len() };
+        let wanted =
+            if operation.asked.is_empty() { self.config.surely(*need) } else { left.len() };
         let (first, most) = (operation.place.0, *most);
         let chosen: Vec<NodeId> = left.into_iter().take(wanted).collect();
         chosen.iter().for_each(|id| _ = operation.asked.insert(*id));
@@ -81,7 +82,10 @@ impl Leaderless {
                 out.send(id, self.listed(ticket, first, most));
             } else {
                 // Early: a question promises nothing.
-                out.send_early(id, Message::List { ticket, first, most });
+                out.send_early(
+                    id,
+                    Message::List { ticket, first, most, under: self.config.under() },
+                );
             }
         }
     }
@@ -135,7 +139,7 @@ impl Leaderless {
             return Err(Ignored::NotAsked);
         }
         heard.insert(from, Listed { last, clock, keys });
-        if heard.len() < *need {
+        if self.config.weigh(heard.keys().copied()) < *need {
             return Ok(());
         }
         let mut seen = Dots::default();

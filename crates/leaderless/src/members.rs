@@ -7,9 +7,9 @@
 //! 3. Who is **retired** takes nothing more, and asks the owners whether they know all that it knows. Whoever does not
 //!    compares itself with it. When a majority does, it forgets.
 //!
-//! Replicas hear of a change one after the other, so for a while some count with other owners than the rest: quorums of
-//! reads and writes need not overlap then. But nothing is lost, since the retired one goes only when what it knows is
-//! known, and until then no sweep is whole: no tombstone is forgotten, and no gap in a clock is closed.
+//! Replicas hear of a change one after the other, so for a while some count with other owners than the rest: that
+//! quorums overlap all the same is the matter of `epoch`. Even without it nothing is lost, since the retired one goes
+//! only when what it knows is known, and until then no sweep is whole: no tombstone is forgotten, no gap is closed.
 
 use crate::operation::Task;
 use crate::state::Timer;
@@ -18,20 +18,26 @@ use crate::sweep::Sweep;
 use crate::{Config, Ignored, Leaderless, Members, Message, Record};
 use alloc::vec::Vec;
 use clock::Dots;
-use protocol::{Effects, Mutant, NodeId, Now, quorum};
+use protocol::{Effects, Mutant, NodeId, Now, Position, quorum};
 use stdx::Litter;
 
 impl Leaderless {
     /// Who is there, as far as is known here.
     pub fn members(&self) -> Members {
-        let Config { owners, learner, others, leaves, gives, .. } = &self.config;
-        let (owners, others) = (owners.clone(), others.clone());
-        Members { owners, learner: *learner, others, leaves: *leaves, gives: *gives }
+        let Config { epoch, learner, replaced, leaves, gives, .. } = self.config;
+        let (owners, others) = (self.config.owners.clone(), self.config.others.clone());
+        Members { epoch, owners, learner, replaced, others, leaves, gives }
     }
 
     /// Whether this replica has taken over all that `owner` knew, since it is a learner.
     pub fn has_met(&self, owner: NodeId) -> bool {
         self.met.contains(owner)
+    }
+
+    /// What it has taken over from those is in the records before this place. Until they are durable nobody must hear
+    /// that it has met them.
+    pub fn met_at(&self) -> Position {
+        self.met_at
     }
 
     /// Whether it may hold what nobody else does: a hint, or what it knew as an owner.
@@ -47,10 +53,15 @@ impl Leaderless {
     /// Nodes have come or gone, or keys have other owners. A sweep that is under way has asked others than these, and
     /// proves nothing.
     pub(crate) fn meet(&mut self, now: Now, members: Members, out: &mut Effects<Leaderless>) {
-        let Members { owners, learner, others, leaves, gives } = members;
-        assert!(!owners.is_empty(), "a partition without owners");
-        assert!(learner.is_none_or(|id| !owners.contains(id)), "an owner learns to be one");
-        self.config = Config { owners, learner, others, leaves, gives, ..self.config.clone() };
+        let members = match self.config.under() {
+            Some(known) if known.epoch > members.epoch => members.under(&known),
+            _ => members,
+        };
+        if members == self.members() {
+            return;
+        }
+        let is_newer = members.epoch > self.config.epoch;
+        self.config = self.config.clone().among(members);
         self.check_members();
         let keepers = self.config.keepers();
         for operation in self.operations.values_mut() {
@@ -64,14 +75,31 @@ impl Leaderless {
         }
         // The learner that has a write may be an owner now, and nobody else be left to answer.
         let tickets: Vec<u64> = self.operations.iter().map(|(ticket, _)| ticket).collect();
-        tickets.into_iter().for_each(|ticket| self.count_acks(now, ticket, out));
+        for ticket in tickets {
+            match self.operations[&ticket].task {
+                Task::Repair { .. } => self.count_repairs(ticket, out),
+                _ => self.count_acks(now, ticket, out),
+            }
+        }
+        if is_newer {
+            self.enter_epoch(now, out);
+        }
         (self.sweep, self.cleaning) = (Sweep::default(), None);
         self.met = Default::default();
         self.timers.set(Timer::Clean, None);
         self.sweep_on(now);
+        if self.sweeps() && self.config.votes(self.config.id) && !self.is_owner() {
+            // Joint quorums are the harder ones to get, and last until the learner has met all again.
+            self.timers.set(Timer::Sweep, Some(now.mono));
+        }
     }
 
     pub(crate) fn check_members(&self) {
+        let Config { owners, learner, replaced, epoch, .. } = &self.config;
+        assert!(!owners.is_empty(), "a partition without owners");
+        assert!(learner.is_none_or(|id| !owners.contains(id)), "an owner learns to be one");
+        let is_joint = |id| owners.contains(id) && learner.is_some() && *epoch > 0;
+        assert!(replaced.is_none_or(is_joint), "{replaced:?} is joint with nobody");
         let keepers = self.config.keepers();
         assert!(self.config.id != crate::slice::IMPORTER, "its dots would be taken for copies");
         assert_eq!(keepers.overlap(&self.config.others), 0, "an owner that is none");
@@ -140,8 +168,8 @@ impl Leaderless {
             let record = Record::Left { given: self.counter.written };
             self.log.wrote(out.reached(), None, &record);
             out.persist(record);
-            if !self.fenced.is_empty() {
-                self.write_clock(out); // That record has taken the place of the one with the fences.
+            if !self.fenced.is_empty() || self.config.epoch > 0 {
+                self.write_clock(out); // That record has taken the place of the one with these.
             }
             self.sweep_on(now);
         }

@@ -1,5 +1,7 @@
 //! Everything a core says, hears and persists.
 
+use crate::{Configuration, Under};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use clock::{Dot, Dots, Hybrid, Siblings};
 use protocol::{NodeId, NodeSet};
@@ -53,6 +55,8 @@ pub enum Message {
         alone: bool,
         /// The answer leaves values out ([`crate::outline`]): they are about to be deleted.
         outline: bool,
+        /// The asker's configuration.
+        under: Under,
     },
     /// The answer. All of it is durable where it comes from; if the key was read alone, all that bears on it.
     Answer {
@@ -75,6 +79,8 @@ pub enum Message {
         owed: Option<NodeId>,
         /// It is a write, from its coordinator (`fence`).
         is_new: bool,
+        /// The asker's configuration.
+        under: Under,
     },
     /// It is durable here.
     Stored {
@@ -113,6 +119,8 @@ pub enum Message {
         sum: u64,
         /// The asker's clock: later writes have later stamps.
         stamp: Hybrid,
+        /// The asker's configuration.
+        under: Under,
     },
     /// The answer to `Compare`, and what everything that the answering owner holds rests on.
     Compared {
@@ -169,6 +177,8 @@ pub enum Message {
         first: u64,
         /// So many are enough.
         most: u64,
+        /// The asker's configuration.
+        under: Under,
     },
     /// The answer to `List`.
     Listed {
@@ -193,6 +203,11 @@ pub enum Message {
         /// As asked.
         ticket: u64,
     },
+    /// In place of an answer: ask under this configuration.
+    Newer {
+        /// That of who was asked.
+        configuration: Box<Configuration>,
+    },
 }
 
 /// About the bytes of a range of dots. A write carries the clock of its replica, or its brief (`seen`).
@@ -205,6 +220,17 @@ pub(crate) fn bytes(key: &[u8], known: &Known) -> usize {
 }
 
 impl Message {
+    /// Under which configuration it asks, if its answer counts towards a quorum or an age.
+    pub(crate) fn under(&self) -> Option<&Under> {
+        match self {
+            Message::Read { under, .. }
+            | Message::Store { under, .. }
+            | Message::Compare { under, .. }
+            | Message::List { under, .. } => Some(under),
+            _ => None,
+        }
+    }
+
     /// About how many bytes of keys and values it carries, if it reads, writes or fetches them.
     pub fn cargo(&self) -> usize {
         let whole = |key, known: &Known| bytes(key, known) + RANGE * known.seen.pieces();
@@ -218,18 +244,21 @@ impl Message {
     }
 }
 wire_enum!(Message, version 1 {
-    19 => Read { ticket, key, alone, outline } if *outline,
-    16 => Read { ticket, key, alone, outline: absent } if *alone,
-    1 => Read { ticket, key, alone: absent, outline: absent },
+    23 => Read { ticket, key, alone, outline, under } if under.is_some(),
+    19 => Read { ticket, key, alone, outline, under: absent } if *outline,
+    16 => Read { ticket, key, alone, outline: absent, under: absent } if *alone,
+    1 => Read { ticket, key, alone: absent, outline: absent, under: absent },
     2 => Answer { ticket, known, ages },
-    17 => Store { ticket, key, known, owed, is_new } if *is_new,
-    3 => Store { ticket, key, known, owed, is_new: absent },
+    24 => Store { ticket, key, known, owed, is_new, under } if under.is_some(),
+    17 => Store { ticket, key, known, owed, is_new, under: absent } if *is_new,
+    3 => Store { ticket, key, known, owed, is_new: absent, under: absent },
     4 => Stored { ticket },
     18 => Owing { ticket, stamp, fence } if fence.is_some(),
     5 => Owing { ticket, stamp, fence: absent },
     22 => Owes { ticket, hints, settled, horizon, incarnation } if incarnation.is_some(),
     6 => Owes { ticket, hints, settled, horizon, incarnation: absent },
-    7 => Compare { ticket, part, sum, stamp },
+    25 => Compare { ticket, part, sum, stamp, under } if under.is_some(),
+    7 => Compare { ticket, part, sum, stamp, under: absent },
     20 => Compared { ticket, clock, settled, horizon, sums, incarnation } if incarnation.is_some(),
     8 => Compared { ticket, clock, settled, horizon, sums, incarnation: absent },
     9 => Fetch { ticket, first, last, have },
@@ -238,8 +267,10 @@ wire_enum!(Message, version 1 {
     11 => Reserved { upto },
     12 => Leave { ticket, clock },
     13 => Left { ticket },
-    14 => List { ticket, first, most },
+    26 => List { ticket, first, most, under } if under.is_some(),
+    14 => List { ticket, first, most, under: absent },
     15 => Listed { ticket, last, clock, keys },
+    27 => Newer { configuration },
 });
 
 /// From the host.
@@ -320,10 +351,15 @@ pub enum Request {
 /// Who is there.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
+    /// Counts up with each change of the next three, where quorums are to meet throughout (`epoch`); else 0. They are
+    /// no news to a replica that knows a higher one.
+    pub epoch: u64,
     /// The N that keep the data.
     pub owners: NodeSet,
     /// One that will be an owner soon.
     pub learner: Option<NodeId>,
+    /// The owner whose place it takes, once the two are joint.
+    pub replaced: Option<NodeId>,
     /// The others. They coordinate, and keep hints.
     pub others: NodeSet,
     /// This replica will be gone soon: it takes no more hints.
@@ -434,6 +470,8 @@ pub enum Record {
         seen: Dots,
         /// Up to here it may have given dots.
         given: u64,
+        /// It answers under no older configuration.
+        under: Under,
     },
     /// It was an owner, and others know all that it knew: what was said of keys before is void.
     Left {
@@ -444,8 +482,9 @@ pub enum Record {
 wire_enum!(Record, version 1 {
     1 => Key { key, known },
     2 => Hint { key, known, owed },
-    5 => Clock { seen, given, fenced } if !fenced.is_empty(),
-    3 => Clock { seen, given, fenced: absent },
+    6 => Clock { seen, given, fenced, under } if under.is_some(),
+    5 => Clock { seen, given, fenced, under: absent } if !fenced.is_empty(),
+    3 => Clock { seen, given, fenced: absent, under: absent },
     4 => Left { given },
 });
 

@@ -134,7 +134,10 @@ impl Leaderless {
             }
             Task::Spread { missing, .. } => {
                 let awaited = missing.iter().map(|(owner, instead)| instead.unwrap_or(*owner));
-                self.patience(now, awaited.filter(|id| self.config.learner != Some(*id)))
+                self.patience(
+                    now,
+                    awaited.filter(|id| self.config.learner != Some(*id) || self.config.votes(*id)),
+                )
             }
         };
         now.mono + patience
@@ -156,7 +159,7 @@ impl Leaderless {
     /// Whom to ask what they know, the best first: this replica, owners, then whoever may stand in; of all these
     /// those that have answered lately, and whose disks leave time to. Equals take turns by chance.
     pub(crate) fn preference(&mut self, now: Now) -> Vec<NodeId> {
-        let mut owners: Vec<NodeId> = self.config.owners.iter().collect();
+        let mut owners: Vec<NodeId> = self.config.voters().collect();
         self.rng.shuffle(&mut owners);
         let mut others: Vec<NodeId> = Vec::new();
         if self.config.sloppy {

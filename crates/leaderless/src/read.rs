@@ -58,13 +58,13 @@ impl Leaderless {
         let Task::Gather { need, heard, then, .. } = &operation.task else { return };
         assert!(heard.len() <= operation.asked.len(), "more have answered than were asked");
         let fresh = order.iter().copied().filter(|id| !operation.asked.contains(*id));
-        let is_behind = heard.len() >= *need;
-        let missing = need.saturating_sub(heard.len()).max(1);
-        let more = fresh.clone().skip(missing).filter(|id| self.config.owners.contains(*id));
+        let is_behind = self.config.weigh(heard.keys().copied()) >= *need;
+        let missing = self.config.surely(*need).saturating_sub(heard.len()).max(1);
+        let more = fresh.clone().skip(missing).filter(|id| self.config.votes(*id));
         let more = more.take(then.at_once().saturating_sub(*need));
         let mut chosen: Vec<NodeId> = fresh.clone().take(missing).chain(more).collect();
         if !operation.asked.is_empty() {
-            let owners: Vec<NodeId> = fresh.filter(|id| self.config.owners.contains(*id)).collect();
+            let owners: Vec<NodeId> = fresh.filter(|id| self.config.votes(*id)).collect();
             if !owners.is_empty() {
                 chosen = owners;
             } else if is_behind && !chosen.is_empty() {
@@ -83,8 +83,9 @@ impl Leaderless {
             if id == self.config.id {
                 self.answer(now, id, (ticket, &place, (alone, outline)), out);
             } else {
+                let (key, under) = (place.1.clone(), self.config.under());
                 // Early: a question promises nothing.
-                out.send_early(id, Message::Read { ticket, key: place.1.clone(), alone, outline });
+                out.send_early(id, Message::Read { ticket, key, alone, outline, under });
             }
         }
     }
@@ -101,9 +102,10 @@ impl Leaderless {
         known
     }
 
-    /// Whether its table may be read. Not as a learner's: that may be a former owner's, and empty.
+    /// Whether its table may be read. Not before a learner is joint: it may be a former owner's, and empty.
     pub(crate) fn is_read(&self) -> bool {
-        self.is_owner() || self.config.owns() && self.config.planted.is(Mutant::ReadAtLearner)
+        self.config.votes(self.config.id)
+            || self.config.owns() && self.config.planted.is(Mutant::ReadAtLearner)
     }
 
     /// Another replica asks.
@@ -185,7 +187,7 @@ impl Leaderless {
         // An answer may overtake an earlier one, and its ages would vouch for that.
         heard.entry(from).and_modify(|before| before.merge(&known)).or_insert(known);
         age::hear(ages, from, others);
-        if heard.len() < *need {
+        if self.config.weigh(heard.keys().copied()) < *need {
             return Ok(());
         }
         if self.is_behind(ticket) {
@@ -250,7 +252,7 @@ impl Leaderless {
     ) -> Handled {
         let asked = &self.operations[&ticket].asked;
         assert!(!asked.is_empty(), "nobody was asked, and all are behind");
-        if self.config.owners.iter().any(|id| !asked.contains(id)) {
+        if self.config.voters().any(|id| !asked.contains(id)) {
             self.ask_again(now, ticket, out);
         }
         Ok(())
@@ -259,17 +261,19 @@ impl Leaderless {
     /// Too few answered in time.
     pub(crate) fn fail(&self, operation: Operation, out: &mut Effects<Leaderless>) {
         let context = operation.context;
+        let of_read = |have, need| {
+            if have >= need { Failure::Behind } else { Failure::TooFew { have, need } }
+        };
         let failure = match operation.task {
-            Task::Gather { need, heard, .. } if heard.len() >= need => Failure::Behind,
-            Task::Gather { need, heard, .. } => Failure::TooFew { have: heard.len(), need },
-            Task::List { need, heard, .. } if heard.len() >= need => Failure::Behind,
-            Task::List { need, heard, .. } => Failure::TooFew { have: heard.len(), need },
+            Task::Gather { need, heard, .. } => of_read(self.config.weigh(heard.into_keys()), need),
+            Task::List { need, heard, .. } => of_read(self.config.weigh(heard.into_keys()), need),
             Task::Spread { answered: Some(_), .. } => return,
-            Task::Repair { need, holders, .. } => Failure::TooFew { have: holders.len(), need },
-            Task::Spread { need, acks, .. } => Failure::Unknown {
-                have: acks.iter().filter(|id| self.config.counts(*id)).count(),
-                need,
-            },
+            Task::Repair { need, holders, .. } => {
+                Failure::TooFew { have: self.config.tally(&holders), need }
+            }
+            Task::Spread { need, acks, .. } => {
+                Failure::Unknown { have: self.config.tally(&acks), need }
+            }
         };
         // Early: it says only what was not heard.
         out.output_early(Output::Failed { context, failure });

@@ -41,7 +41,11 @@ impl Leaderless {
                 let kept = self.hints.is_kept(&place);
                 self.log.wrote(at, kept.then_some(Thing::Hint(place)), record);
             }
-            Record::Clock { seen, given, fenced } => {
+            Record::Clock { seen, given, fenced, under } => {
+                self.written_epoch = under.as_ref().map_or(0, |it| it.epoch);
+                if let Some(newer) = under.as_ref().filter(|it| it.epoch > self.config.epoch) {
+                    self.config = self.config.clone().among(self.members().under(newer));
+                }
                 self.fenced.merge(fenced);
                 self.table.clock.merge(seen);
                 self.counter.recover(*given);
@@ -49,6 +53,7 @@ impl Leaderless {
             }
             Record::Left { given } => {
                 self.forget_keys();
+                self.written_epoch = 0; // The record with it may be released, unless another follows.
                 self.counter.recover(*given);
                 self.log.wrote(at, None, record);
             }

@@ -31,7 +31,7 @@ impl Leaderless {
         };
         let current = having(is_current);
         let early = self.config.planted.is(Mutant::AnswerBeforeRepair);
-        if !self.config.repairs_first || early || current.len() >= need {
+        if !self.config.repairs_first || early || self.config.tally(&current) >= need {
             self.repair(now, (&place, 0), (heard, &all), out);
             let holders = having(|known, all| {
                 all.standing.keys().all(|dot| known.standing.contains_key(dot))
@@ -61,7 +61,7 @@ impl Leaderless {
             return;
         }
         for (id, known) in heard {
-            if self.config.owners.contains(*id) && !is_current(known, all) {
+            if self.config.votes(*id) && !is_current(known, all) {
                 self.tell(now, *id, (ticket, place, all), out);
             }
         }
@@ -77,9 +77,12 @@ impl Leaderless {
         if to == self.config.id {
             self.take(now, to, (ticket, place, all, None), out);
         } else {
-            let (key, known) = (place.1.clone(), all.clone());
+            let (key, known, under) = (place.1.clone(), all.clone(), self.config.under());
             // Early: what is repaired is durable elsewhere.
-            out.send_early(to, Message::Store { ticket, key, known, owed: None, is_new: false });
+            out.send_early(
+                to,
+                Message::Store { ticket, key, known, owed: None, is_new: false, under },
+            );
         }
     }
 
@@ -87,9 +90,8 @@ impl Leaderless {
     pub(crate) fn repair_more(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::Repair { need, known, holders, .. } = &operation.task else { return };
-        assert!(holders.len() < *need, "enough have it");
-        let others: NodeSet =
-            self.config.owners.iter().filter(|id| !holders.contains(*id)).collect();
+        assert!(self.config.tally(holders) < *need, "enough have it");
+        let others: NodeSet = self.config.voters().filter(|id| !holders.contains(*id)).collect();
         others.iter().for_each(|id| _ = operation.asked.insert(id));
         let (place, known) = (operation.place.clone(), known.clone());
         for id in others.iter() {
@@ -105,20 +107,26 @@ impl Leaderless {
         out: &mut Effects<Leaderless>,
     ) -> Handled {
         let operation = self.operations.get_mut(&ticket).ok_or(Ignored::NotAsked)?;
-        let Task::Repair { need, holders, .. } = &mut operation.task else {
+        let Task::Repair { holders, .. } = &mut operation.task else {
             return Err(Ignored::Malformed);
         };
         if !operation.asked.contains(from) || !holders.insert(from) {
             return Err(Ignored::NotAsked);
         }
-        if holders.len() < *need {
-            return Ok(());
+        self.count_repairs(ticket, out);
+        Ok(())
+    }
+
+    /// A read is answered when enough have what it shows.
+    pub(crate) fn count_repairs(&mut self, ticket: u64, out: &mut Effects<Leaderless>) {
+        let Task::Repair { need, holders, .. } = &self.operations[&ticket].task else { return };
+        if self.config.tally(holders) < *need {
+            return;
         }
         let Operation { context, task, .. } = self.end(ticket);
         let Task::Repair { known, holders, age, .. } = task else { unreachable!("just seen") };
         assert!(!holders.is_empty(), "an answer that rests on nobody");
         // Early: so many disks have it.
         out.output_early(Output::Read { context, known, holders, age });
-        Ok(())
     }
 }

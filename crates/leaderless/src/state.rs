@@ -14,7 +14,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use clock::{Dots, Hybrid};
 use core::fmt;
-use protocol::{Instant, NodeId, NodeSet, Now, Prng};
+use protocol::{Instant, NodeId, NodeSet, Now, Position, Prng};
 use stdx::{Bytes, Duration, Litter, Patience, Pending, Timers};
 
 /// After so many steps more is checked than what was touched: so many keys, and the hints if they are no more.
@@ -25,6 +25,8 @@ const DEEP: usize = 1024;
 #[derive(Clone, Debug)]
 pub struct Leaderless {
     pub(crate) config: Config,
+    /// The epoch of the configuration in its log.
+    pub(crate) written_epoch: u64,
     /// What an owner knows; empty elsewhere.
     pub(crate) table: Table,
     /// Another after each start, and each time that the table is forgotten; and whether answers say it (`sweep`).
@@ -50,6 +52,8 @@ pub struct Leaderless {
     /// Of a learner: owners whose knowledge it has taken over. Of one that is retired: those that have taken over its
     /// own.
     pub(crate) met: NodeSet,
+    /// Where the log ended when it last met one more.
+    pub(crate) met_at: Position,
     /// Retired owners with which the next sweep compares.
     pub(crate) guests: NodeSet,
     pub(crate) stamp: Hybrid,
@@ -95,6 +99,8 @@ pub enum Ignored {
     NotAnOwner,
     /// A write that its coordinator has long settled.
     Fenced,
+    /// It is said under an older configuration, or names one that is no news.
+    Outdated,
     /// No honest replica says this.
     Malformed,
 }
@@ -106,6 +112,7 @@ impl fmt::Display for Ignored {
             Ignored::NotAsked => "nobody asks",
             Ignored::NotAnOwner => "not an owner",
             Ignored::Fenced => "fenced off",
+            Ignored::Outdated => "outdated",
             Ignored::Malformed => "malformed",
         })
     }
@@ -119,6 +126,7 @@ impl Leaderless {
         // Answers to what an earlier life has asked are answers to nothing.
         let tickets = rng.next_u64() >> 16;
         let mut core = Leaderless {
+            written_epoch: 0,
             table: Table::default(),
             incarnation: tickets,
             incarnations: true,
@@ -135,6 +143,7 @@ impl Leaderless {
             compared: BTreeMap::new(),
             lags: Lags::default(),
             met: NodeSet::new(),
+            met_at: Position::default(),
             guests: NodeSet::new(),
             stamp: Hybrid::new(config.id),
             trusts_clock: true,

@@ -105,14 +105,27 @@ impl Leaderless {
         {
             self.patience.answered(now.mono, from, ticket);
         }
+        if let Some(under) = message.under() {
+            self.agree(now, (from, under), out)?;
+        }
+        self.dispatch(now, from, message, out)
+    }
+
+    fn dispatch(
+        &mut self,
+        now: Now,
+        from: NodeId,
+        message: Message,
+        out: &mut Effects<Leaderless>,
+    ) -> Handled {
         match message {
-            Message::Read { ticket, key, alone, outline } => {
+            Message::Read { ticket, key, alone, outline, .. } => {
                 self.on_asked(now, from, (ticket, &key, (alone, outline)), out)
             }
             Message::Answer { ticket, known, ages } => {
                 self.on_answer(now, from, (ticket, known, ages), out)
             }
-            Message::Store { ticket, key, known, owed, is_new } => {
+            Message::Store { ticket, key, known, owed, is_new, .. } => {
                 self.pass_fence(from, &known, is_new)?;
                 self.on_store(now, from, (ticket, &key, &known, owed), out)
             }
@@ -124,7 +137,7 @@ impl Leaderless {
             Message::Owes { ticket, hints, settled, horizon, incarnation } => {
                 self.on_owes(now, (from, incarnation), (ticket, hints), (settled, horizon), out)
             }
-            Message::Compare { ticket, part, sum, stamp } => {
+            Message::Compare { ticket, part, sum, stamp, .. } => {
                 self.hear(now, stamp);
                 self.on_compare(from, (ticket, part, sum), out)
             }
@@ -138,7 +151,7 @@ impl Leaderless {
             Message::Fetched { ticket, last, clock, keys, gone, incarnation } => {
                 self.on_fetched(now, (from, incarnation), (ticket, last, clock), (keys, gone), out)
             }
-            Message::List { ticket, first, most } => {
+            Message::List { ticket, first, most, .. } => {
                 self.on_asked_list(from, (ticket, first, most), out)
             }
             Message::Listed { ticket, last, clock, keys } => {
@@ -146,6 +159,7 @@ impl Leaderless {
             }
             Message::Leave { ticket, clock } => self.on_leave(now, from, (ticket, &clock), out),
             Message::Left { ticket } => self.on_left(now, from, ticket, out),
+            Message::Newer { configuration } => self.on_newer(now, &configuration, out),
             Message::Reserved { upto } if from == self.config.id => {
                 self.on_reserved(now, upto, out);
                 Ok(())

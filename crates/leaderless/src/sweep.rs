@@ -245,7 +245,9 @@ impl Leaderless {
         self.caught_up(with, begun);
         let (clock, settled, horizon) = said.expect("every comparison begins with sums");
         assert_ne!(with, self.config.id, "it has met itself");
-        self.met.insert(with);
+        if self.met.insert(with) {
+            self.met_at = self.log.end();
+        }
         if let Some(found) = &mut self.sweep.found {
             found.hear(with, (settled, horizon), Some(&clock));
         }

@@ -8,6 +8,7 @@ mod far;
 mod golden;
 mod hinted;
 mod hot_hints;
+mod joint;
 mod language;
 mod limits;
 mod moving;

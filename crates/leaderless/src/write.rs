@@ -60,7 +60,8 @@ impl Leaderless {
         let may_be_void = wish.value.is_none() && wish.saw.is_none() && !self.config.latest_wins;
         let asks = may_be_void && !self.config.planted.is(Mutant::DeleteUnasked);
         let need = if asks { wish.acks.clamp(1, self.config.owners.len()) } else { 1 };
-        if need == 1 && self.is_owner() && known.seen.covers(&floor) {
+        let is_enough = self.is_owner() && self.config.weigh([self.config.id]) >= need;
+        if is_enough && known.seen.covers(&floor) {
             self.write(now, (context, place), wish, &known, out);
         } else {
             self.gather(now, (context, place, need), Then::Write(wish), out);
@@ -165,9 +166,9 @@ impl Leaderless {
     }
 
     /// Sends a write to the owners that lack it, and to whoever stands in for those that are silent.
-    fn spread(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
+    pub(crate) fn spread(&mut self, now: Now, ticket: u64, out: &mut Effects<Leaderless>) {
         let mut order = if self.silent.is_empty() { Vec::new() } else { self.preference(now) };
-        order.retain(|id| !self.config.owners.contains(*id) && !self.silent.contains(id));
+        order.retain(|id| !self.config.votes(*id) && !self.silent.contains(id));
         let operation = self.operations.get_mut(&ticket).expect("it is under way");
         let Task::Spread { write, missing, acks, rests_on, .. } = &mut operation.task else {
             return;
@@ -195,8 +196,8 @@ impl Leaderless {
             if to == self.config.id {
                 self.take(now, to, (ticket, &place, &write, owed), out);
             } else {
-                let (key, known) = (place.1.clone(), write.clone());
-                let store = Message::Store { ticket, key, known, owed, is_new: self.fences };
+                let (key, known, under) = (place.1.clone(), write.clone(), self.config.under());
+                let store = Message::Store { ticket, key, known, owed, is_new: self.fences, under };
                 if waits {
                     out.send(to, store);
                 } else {
@@ -302,7 +303,7 @@ impl Leaderless {
         else {
             return;
         };
-        let counted = acks.iter().filter(|id| self.config.counts(*id)).count();
+        let counted = self.config.tally(acks);
         assert!(counted <= acks.len(), "more count than have it");
         if counted >= *need && answered.is_none() {
             *answered = Some(now.mono);

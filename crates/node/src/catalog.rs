@@ -167,6 +167,10 @@ impl Catalog {
             Change::Seal { .. } => self.seal_default(),
             Change::Open { name } => self.open(&name),
             Change::Raise { level } => {
+                if self.level < crate::level::JOINT_QUORUMS && level >= crate::level::JOINT_QUORUMS
+                {
+                    self.renumber_moves();
+                }
                 self.level = self.level.max(level);
                 Changed::Decided
             }

@@ -59,6 +59,7 @@
 //! | 38 | entries of the sixteenth; the catalog notes operators' orders, and obeys none that was overtaken |
 //! | 39 | entries of the seventeenth |
 //! | 40 | over quorums, the answers to a sweep name the incarnation of their table |
+//! | 41 | over quorums that meet, replicas number their configurations, and a move goes through a joint one |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -73,7 +74,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 40;
+pub const LEVEL: u16 = 41;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -256,6 +257,8 @@ pub(crate) const TIMEOUTS: u16 = 36;
 pub(crate) const ORDERS: u16 = 38;
 /// And sweeps over quorums that notice who has forgotten its keys.
 pub(crate) const INCARNATIONS: u16 = 40;
+/// And joint quorums while an owner is replaced.
+pub(crate) const JOINT_QUORUMS: u16 = 41;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.

@@ -34,6 +34,7 @@ mod handovers;
 mod hoards;
 mod hostile;
 mod hostile_again;
+mod joint;
 mod language;
 mod large;
 mod late;
@@ -99,6 +100,8 @@ struct Trio {
     raw: Vec<u8>,
     /// A node that nothing comes from or gets to.
     cut: Option<NodeId>,
+    /// Nodes that hear only each other.
+    apart: Vec<NodeId>,
     /// Whether a node is reached only by those who have its true address.
     by_address: bool,
     /// What is lost on its way between any two.
@@ -199,6 +202,7 @@ impl Trio {
             replies: Vec::new(),
             raw: Vec::new(),
             cut: None,
+            apart: Vec::new(),
             by_address: false,
             loses: |_| false,
             now: 1,
@@ -229,7 +233,9 @@ impl Trio {
         for (from, to, packet) in core::mem::take(&mut self.mail) {
             let bytes = wire::encode(&packet);
             let packet: Packet = wire::decode_all(&bytes).unwrap();
-            let is_cut = [Some(from), Some(to)].contains(&self.cut) || self.is_misdialed(from, to);
+            let is_cut = [Some(from), Some(to)].contains(&self.cut)
+                || self.apart.contains(&from) != self.apart.contains(&to)
+                || self.is_misdialed(from, to);
             if from != to && (is_cut || (self.loses)(&packet.content)) {
                 continue;
             }

@@ -245,6 +245,22 @@ pub enum Mutant {
     ReadAtLearner,
     /// leaderless: a learner counts towards W once its move is given up.
     CountFormerLearner,
+    /// leaderless: a joint learner and the owner that it replaces count like any two owners.
+    NoJointQuorum,
+    /// leaderless: a question is answered though it is asked under an older configuration.
+    AnswerOlderEpoch,
+    /// leaderless: the configuration is in no record.
+    ForgetEpoch,
+    /// leaderless: what a learner has answered counts once it is an owner.
+    AnswersAcrossEpochs,
+    /// leaderless: a comparison with a learner vouches for it once it is an owner.
+    AgesAcrossEpochs,
+    /// node: a learner over quorums is made an owner without having been joint.
+    SkipJoint,
+    /// node: a learner over quorums reports what is not on its disk yet.
+    ReportBeforeSync,
+    /// node: one that leaves says that it holds nothing while it is an owner over quorums.
+    FreeWhileOwner,
     /// leaderless, abd: all are waited for equally long, however far or busy they are.
     FixedPatience,
     /// leaderless: a sweep counts as whole although somebody still holds hints.

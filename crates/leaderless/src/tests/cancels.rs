@@ -10,7 +10,7 @@ const ALL: [u64; 4] = [1, 2, 3, 4];
 const FIRST: [u64; 3] = [1, 2, 3];
 
 impl Cluster {
-    fn strict(planted: Planted) -> Cluster {
+    pub(super) fn strict(planted: Planted) -> Cluster {
         let mut cluster = Cluster::new(3, 1);
         for core in &mut cluster.cores {
             (core.config.sloppy, core.config.planted) = (false, planted);
@@ -60,7 +60,7 @@ impl Cluster {
 }
 
 /// What `story` gives without the bug, and with it.
-fn both<T>(mutant: Mutant, story: impl Fn(Cluster) -> T) -> [T; 2] {
+pub(super) fn both<T>(mutant: Mutant, story: impl Fn(Cluster) -> T) -> [T; 2] {
     [Planted::NONE, Planted::one(mutant)].map(Cluster::strict).map(story)
 }
 
@@ -124,7 +124,7 @@ fn nor_does_it_list_or_vouch_for_what_it_has_forgotten() {
     assert!(cluster.until(&[3], |it| it.core(3).clock().is_empty()));
     cluster.tell(&FIRST, [1, 2, 4], Some(3));
     assert!(cluster.core(3).compared.is_empty());
-    let message = Message::List { ticket: 1, first: 0, most: 10 };
+    let message = Message::List { ticket: 1, first: 0, most: 10, under: None };
     cluster.step(3, Input::Message { from: NodeId(4), message });
     assert_eq!(cluster.core(3).ignored(), Some(Ignored::NotAnOwner));
 }

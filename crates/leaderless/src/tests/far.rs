@@ -147,8 +147,14 @@ fn what_no_clock_shows_is_found_amid_writes() {
         far.cores[1].table.clock.merge(&[dot].into_iter().collect());
         let (_, version) = super::limits::known(1).standing.pop_last().expect("one");
         let known = crate::Known::write(dot, version, &Default::default());
-        let message =
-            Message::Store { ticket: 0, key: key.clone(), known, owed: None, is_new: false };
+        let message = Message::Store {
+            ticket: 0,
+            key: key.clone(),
+            known,
+            owed: None,
+            is_new: false,
+            under: None,
+        };
         far.step(NodeId(1), Input::Message { from: NodeId(3), message });
         assert!(!far.cores[0].look(&key).standing.is_empty());
         let is_gone = (0..200).any(|_| {

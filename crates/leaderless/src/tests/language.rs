@@ -55,6 +55,12 @@ fn who(owed: &[NodeId]) -> String {
     owed.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
+fn configuration(it: &crate::Configuration) -> String {
+    let learner = it.learner.map_or(String::new(), |id| format!(" learner {id}"));
+    let replaced = it.replaced.map_or(String::new(), |id| format!(" for {id}"));
+    format!("epoch {} of {}{learner}{replaced}", it.epoch, who(&Vec::from_iter(it.owners.iter())))
+}
+
 /// `acks 2`, `answers 2`, `saw 1.1,2.1`, or `saw nothing`.
 fn options<'a>(words: &[&'a str]) -> BTreeMap<&'a str, &'a str> {
     words.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect()
@@ -126,7 +132,10 @@ impl Language for Words {
                 let learner = learner.map(NodeId);
                 let keeps = |id: &NodeId| owners.contains(*id) || learner == Some(*id);
                 let others = nodes.iter().filter(|id| !keeps(id)).collect();
-                Request::Members(Members { owners, learner, others, leaves: false, gives: false })
+                let epoch = number(options.get("epoch").unwrap_or(&"0"))?;
+                let replaced = options.get("for").map(|id| number(id).map(NodeId)).transpose()?;
+                let members = Members { owners, learner, others, ..Members::default() };
+                Request::Members(Members { epoch, replaced, ..members })
             }
             _ => return Err(format!("no such request: {}", words.join(" "))),
         })
@@ -152,6 +161,7 @@ impl Language for Words {
                 format!("Compared: {said} [seen {}]", clock)
             }
             Message::Leave { clock, .. } => format!("Leave? [seen {clock}]"),
+            Message::Newer { configuration: it } => format!("Newer: {}", configuration(it)),
             Message::Left { .. } => "Left".into(),
             Message::Reserved { upto } => format!("Reserved up to {upto}"),
             Message::List { most, .. } => format!("List {most} keys"),
@@ -175,7 +185,10 @@ impl Language for Words {
                 format!("hint of {} for {}: {}", text(key), who(owed), known(all))
             }
             Record::Left { given } => format!("no keys any more, dots up to {given}"),
-            Record::Clock { seen, given, fenced } if !fenced.is_empty() => {
+            Record::Clock { seen, given, under: Some(under), .. } => {
+                format!("clock [{seen}], dots up to {given}, {}", configuration(under))
+            }
+            Record::Clock { seen, given, fenced, .. } if !fenced.is_empty() => {
                 format!("clock [{seen}], dots up to {given}, fenced [{fenced}]")
             }
             Record::Clock { seen, given, .. } => format!("clock [{seen}], dots up to {given}"),

@@ -49,7 +49,8 @@ fn helper(max_hints: usize, planted: Planted) -> Leaderless {
 /// It is to keep a write for the owner: whether it does.
 fn store(core: &mut Leaderless, key: Bytes, count: u64) -> bool {
     let (ticket, known) = (count, known(count));
-    let message = Message::Store { ticket, key, known, owed: Some(OWNER), is_new: false };
+    let message =
+        Message::Store { ticket, key, known, owed: Some(OWNER), is_new: false, under: None };
     let said = hears(core, Instant(1), Input::Message { from: OWNER, message });
     said.contains(&(OWNER, Message::Stored { ticket }))
 }
@@ -173,8 +174,14 @@ fn a_value_that_takes_longer_than_patience_lasts_is_fetched_and_handed_off() {
     let (full, empty) = (owner(1, 0, [(1, long())].into_iter()), |id| owner(id, 0, [].into_iter()));
     assert!(gets_through(empty(2), full, |it| it.has_met(OWNER)));
     let mut helper = helper(usize::MAX, Planted::NONE);
-    let message =
-        Message::Store { ticket: 1, key: key(1), known: long(), owed: Some(OWNER), is_new: false };
+    let message = Message::Store {
+        ticket: 1,
+        key: key(1),
+        known: long(),
+        owed: Some(OWNER),
+        is_new: false,
+        under: None,
+    };
     hears(&mut helper, Instant(1), Input::Message { from: OWNER, message });
     assert!(gets_through(helper, empty(1), |it| it.counts().hints == 0));
 }

@@ -16,16 +16,18 @@ pub(super) struct Catalog {
     pub owners: NodeSet,
     /// Who is to own keys, and whose.
     pub move_underway: Option<(NodeId, NodeId)>,
+    /// Of its configuration, if it numbers them. One number is left out after each, for a joint one.
+    epoch: Option<u64>,
     pub heard: Heard,
     /// How many moves were given up.
     pub cancels: u64,
 }
 
 impl Catalog {
-    pub(super) fn new(owners: &NodeSet, all: &NodeSet) -> Catalog {
-        let (owners, all) = (owners.clone(), all.clone());
-        let catalog =
-            Catalog { all, owners, move_underway: None, heard: Heard::default(), cancels: 0 };
+    pub(super) fn new(owners: &NodeSet, all: &NodeSet, numbers: bool) -> Catalog {
+        let (owners, all, epoch) = (owners.clone(), all.clone(), numbers.then_some(0));
+        let heard = Heard::default();
+        let catalog = Catalog { all, owners, move_underway: None, epoch, heard, cancels: 0 };
         let first = catalog.all.iter().map(|id| (id, catalog.members())).collect();
         *catalog.heard.borrow_mut() = first;
         catalog
@@ -36,25 +38,36 @@ impl Catalog {
         let learner = self.move_underway.map(|(to, _)| to);
         let keeps = |id: &NodeId| self.owners.contains(*id) || learner == Some(*id);
         let others = self.all.iter().filter(|id| !keeps(id)).collect();
-        Members { owners: self.owners.clone(), learner, others, leaves: false, gives: false }
+        let (epoch, owners) = (self.epoch.unwrap_or(0), self.owners.clone());
+        Members { epoch, owners, learner, others, ..Members::default() }
+    }
+
+    /// What comes between the move that is under way and its end, if anything does.
+    pub(super) fn joint(&self) -> Option<Members> {
+        let (epoch, (_, from)) = self.epoch.zip(self.move_underway)?;
+        Some(Members { epoch: epoch + 1, replaced: Some(from), ..self.members() })
+    }
+
+    fn changed(&mut self) {
+        self.epoch = self.epoch.map(|epoch| epoch + 2);
     }
 
     /// A replica starts, with what it has heard last.
     pub(super) fn configure(heard: &Heard, id: NodeId) -> Config {
-        let Members { owners, learner, others, .. } = heard.borrow()[&id].clone();
-        Config { learner, ..Config::new(id, owners, others) }
+        Config::new(id, NodeSet::new(), NodeSet::new()).among(heard.borrow()[&id].clone())
     }
 
     /// Somebody else is to own keys; or, now and then, not after all.
     pub(super) fn announce(&mut self, prng: &mut Prng) {
         if self.move_underway.take_if(|_| prng.chance(1, 12)).is_some() {
             self.cancels += 1;
-            return;
+            return self.changed();
         }
         let others: Vec<NodeId> = self.all.iter().filter(|id| !self.owners.contains(*id)).collect();
         if self.move_underway.is_none() && !others.is_empty() {
             let owners: Vec<NodeId> = self.owners.iter().collect();
             self.move_underway = Some((*prng.pick(&others), *prng.pick(&owners)));
+            self.changed();
         }
     }
 
@@ -63,5 +76,6 @@ impl Catalog {
         let (to, from) = self.move_underway.take().expect("it was announced");
         self.owners.remove(from);
         self.owners.insert(to);
+        self.changed();
     }
 }

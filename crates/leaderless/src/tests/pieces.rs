@@ -118,7 +118,8 @@ fn a_key_says_of_its_writes_with_the_brief_what_it_says_with_the_clock() {
             let (_, version) = known.standing.pop_last().expect("one");
             let past = (count - FEW..=count - FEW + prng.below(3)).map(dot).collect();
             let (key, known) = (key(count % FEW), Known::write(dot(count), version, &past));
-            let message = Message::Store { ticket: 0, key, known, owed: None, is_new: false };
+            let message =
+                Message::Store { ticket: 0, key, known, owed: None, is_new: false, under: None };
             cluster.step(1, Input::Message { from: NodeId(2), message });
             if prng.chance(1, 20) {
                 cluster.logs[0].retain(|_| prng.chance(3, 4)); // It holds whichever records are left.

@@ -1,9 +1,10 @@
 //! One of everything that goes to a peer or to disk, for its golden bytes.
 
 use super::golden::{self, line};
-use crate::{Known, Message, Part, Record, Version};
+use crate::{Configuration, Known, Message, Part, Record, Version};
 use clock::{Dot, Dots, Hybrid};
 use protocol::NodeId;
+use std::boxed::Box;
 use std::string::String;
 use std::vec;
 use std::vec::Vec;
@@ -23,7 +24,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
     known.merge(&Known::write(dot(2, ticket + 6), tombstone, &clock));
     let part = Part { depth: 1, prefix: 200 };
     let messages = vec![
-        Message::Read { ticket, key: key.clone(), alone: false, outline: false },
+        Message::Read { ticket, key: key.clone(), alone: false, outline: false, under: None },
         Message::Answer {
             ticket,
             known: known.clone(),
@@ -35,6 +36,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
             known: known.clone(),
             owed: None,
             is_new: false,
+            under: None,
         },
         Message::Store {
             ticket,
@@ -42,11 +44,12 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
             known: known.clone(),
             owed: Some(NodeId(2)),
             is_new: false,
+            under: None,
         },
         Message::Stored { ticket },
         Message::Owing { ticket, stamp, fence: None },
         Message::Owes { ticket, hints: 3, settled, horizon: stamp, incarnation: None },
-        Message::Compare { ticket, part, sum: u64::MAX, stamp },
+        Message::Compare { ticket, part, sum: u64::MAX, stamp, under: None },
         Message::Compared {
             ticket,
             clock: clock.clone(),
@@ -77,7 +80,7 @@ fn samples() -> (Vec<Message>, Vec<Record>) {
     let records = vec![
         Record::Key { key: key.clone(), known: known.clone() },
         Record::Hint { key, known, owed: vec![NodeId(2), NodeId(3)] },
-        Record::Clock { seen: clock, given: 1 << 16, fenced: Default::default() },
+        Record::Clock { seen: clock, given: 1 << 16, fenced: Default::default(), under: None },
         Record::Left { given: 1 << 16 },
     ];
     (messages, records)
@@ -91,7 +94,7 @@ fn bytes_are_pinned() {
     let (ticket, clock) = (300, [Dot { node: NodeId(1), count: 300 }].into_iter().collect());
     made.push(line(&Message::Leave { ticket, clock }));
     made.push(line(&Message::Left { ticket }));
-    made.push(line(&Message::List { ticket, first: 5, most: 10 }));
+    made.push(line(&Message::List { ticket, first: 5, most: 10, under: None }));
     let (clock, keys) = (Dots::default(), vec![(b"cart:7".as_slice().into(), Known::default())]);
     made.push(line(&Message::Listed { ticket, last: 1 << 50, clock, keys }));
     made.push(line(&Message::Read {
@@ -99,15 +102,21 @@ fn bytes_are_pinned() {
         key: b"cart:7".as_slice().into(),
         alone: true,
         outline: false,
+        under: None,
     }));
     let settled: Dots = [Dot { node: NodeId(1), count: 1 }].into_iter().collect();
-    made.push(line(&Record::Clock { seen: Dots::default(), given: 9, fenced: settled.clone() }));
+    made.push(line(&Record::Clock {
+        seen: Dots::default(),
+        given: 9,
+        fenced: settled.clone(),
+        under: None,
+    }));
     let fence = Some(crate::Fence { settled, members: 7 });
     made.push(line(&Message::Owing { ticket, stamp: Hybrid::default(), fence }));
     let (key, known) = (b"cart:7".as_slice().into(), Known::default());
-    made.push(line(&Message::Store { ticket, key, known, owed: None, is_new: true }));
+    made.push(line(&Message::Store { ticket, key, known, owed: None, is_new: true, under: None }));
     let key = b"cart:7".as_slice().into();
-    made.push(line(&Message::Read { ticket, key, alone: false, outline: true }));
+    made.push(line(&Message::Read { ticket, key, alone: false, outline: true, under: None }));
     let (clock, horizon, incarnation) = (Dots::default, Hybrid::default(), Some(1 << 40));
     let (settled, sums) = (9, None);
     made.push(line(&Message::Compared {
@@ -121,5 +130,30 @@ fn bytes_are_pinned() {
     let (last, keys, gone) = (1 << 50, Vec::new(), vec![8]);
     made.push(line(&Message::Fetched { ticket, last, clock: clock(), keys, gone, incarnation }));
     made.push(line(&Message::Owes { ticket, hints: 3, settled, horizon, incarnation }));
+    made.extend(under_a_configuration());
     golden::check(&made);
+}
+
+fn under_a_configuration() -> [String; 6] {
+    let (owners, learner, replaced) = ((1..=3).map(NodeId).collect(), NodeId(4), NodeId(3));
+    let (learner, replaced) = (Some(learner), Some(replaced));
+    let configuration = Box::new(Configuration { epoch: 22, owners, learner, replaced });
+    let (ticket, under) = (300, || Some(configuration.clone()));
+    let (key, known) = (|| b"cart:7".as_slice().into(), Known::default());
+    let (part, stamp, none) = (Part::ALL, Hybrid::default(), Dots::default);
+    [
+        line(&Message::Read { ticket, key: key(), alone: true, outline: false, under: under() }),
+        line(&Message::Store {
+            ticket,
+            key: key(),
+            known,
+            owed: None,
+            is_new: true,
+            under: under(),
+        }),
+        line(&Message::Compare { ticket, part, sum: 5, stamp, under: under() }),
+        line(&Message::List { ticket, first: 5, most: 10, under: under() }),
+        line(&Record::Clock { seen: none(), given: 9, fenced: none(), under: under() }),
+        line(&Message::Newer { configuration }),
+    ]
 }

@@ -142,18 +142,24 @@ fn nonsense(prng: &mut Prng) -> Message {
     let known = Known { standing: clock::ByDot::one(dot, version), seen: clock.clone() };
     let (part, settled) = (Part { depth: some, prefix: some }, some);
     match prng.below(11) {
-        0 => {
-            Message::Read { ticket, key, alone: ticket.is_multiple_of(2), outline: ticket % 3 == 1 }
-        }
+        0 => Message::Read {
+            ticket,
+            key,
+            alone: ticket.is_multiple_of(2),
+            outline: ticket % 3 == 1,
+            under: None,
+        },
         1 => Message::Answer {
             ticket,
             known,
             ages: std::vec![(NodeId(2), Duration::from_nanos(some))],
         },
-        2 => Message::Store { ticket, key, known, owed: Some(NodeId(1)), is_new: false },
+        2 => {
+            Message::Store { ticket, key, known, owed: Some(NodeId(1)), is_new: false, under: None }
+        }
         3 => Message::Stored { ticket },
         4 => Message::Owes { ticket, hints: 0, settled, horizon: stamp, incarnation: Some(some) },
-        5 => Message::Compare { ticket, part, sum: 1, stamp },
+        5 => Message::Compare { ticket, part, sum: 1, stamp, under: None },
         6 => Message::Compared {
             ticket,
             clock,
@@ -245,8 +251,13 @@ fn who_owns_nothing_vouches_for_no_age() {
     let config =
         Config { staleness, sloppy: false, ..Config::new(NodeId(1), ids(2, 4), ids(1, 1)) };
     let mut core = Leaderless::recover(config, Now::default(), Prng::new(1), std::iter::empty());
-    let message =
-        Message::Read { ticket: 1, key: b"k".as_slice().into(), alone: false, outline: false };
+    let message = Message::Read {
+        ticket: 1,
+        key: b"k".as_slice().into(),
+        alone: false,
+        outline: false,
+        under: None,
+    };
     let mut effects = Effects::new(Position(0));
     core.step(Now::default(), Input::Message { from: NodeId(2), message }, &mut effects);
     let said = effects.drain();

@@ -60,6 +60,8 @@ struct Sort {
     staleness: Option<Duration>,
     /// Reads wait for their repairs, and any two sets of so many owners meet.
     repairs_first: bool,
+    /// Quorums meet while owners change, if they do otherwise.
+    joint: bool,
 }
 
 pub(super) struct Trial {
@@ -88,6 +90,8 @@ pub(super) struct Trial {
     pub seen: Seen,
 }
 
+/// Of [`Mood::moves`], in worlds that are about nothing else.
+const EAGER: u64 = 5;
 const KEYS: [&[u8]; 3] = [b"a", b"b", b"c"];
 
 /// Versions carry their write's number in a time at which they will never expire.
@@ -149,6 +153,7 @@ impl Trial {
             sweeps: prng.chance(4, 5),
             staleness: None,
             repairs_first: false,
+            joint: false,
         };
         let mut mood = Mood::new(&mut prng, faults);
         if hinted {
@@ -167,7 +172,8 @@ impl Trial {
         let pause = if sort.sweeps { pause } else { 0 };
         let (spare_log, chunk) = (*prng.pick(&[0, 300, 10_000]), *prng.pick(&[1, 100, 10_000]));
         let all: NodeSet = nodes.iter().copied().collect();
-        let catalog = Catalog::new(&owners, &all);
+        sort.joint = !sort.sloppy && prng.fork(4).chance(5, 6);
+        let catalog = Catalog::new(&owners, &all, sort.joint);
         if sort.sweeps && faults && !hinted && !others.is_empty() && prng.fork(2).chance(1, 2) {
             mood.moves = 20;
         }
@@ -248,6 +254,9 @@ impl Trial {
         } else if moves > 0 && self.prng.chance(1, 20) {
             self.follow(node);
         }
+        if self.mood.moves == EAGER {
+            self.hasten();
+        }
         if self.prng.chance(crash, 1000) {
             self.world.crash(node);
         } else if self.prng.chance(restart, 1000) {
@@ -277,17 +286,52 @@ impl Trial {
 
     /// A replica hears what the catalog says; a new owner that knows all that the others do ends its move.
     fn follow(&mut self, node: NodeId) {
+        if self.mood.moves == EAGER && self.apart.contains(&node) {
+            return;
+        }
         let members = self.catalog.members();
         self.catalog.heard.borrow_mut().insert(node, members.clone());
         let Some(core) = self.world.core(node) else { return };
-        if core.members() != members {
+        let (known, joint) = (core.members(), self.catalog.joint());
+        if known != members && joint.as_ref() != Some(&known) {
             self.world.request(node, Request::Members(members));
-        } else if self.catalog.move_underway.is_some_and(|(to, _)| to == node)
-            && members.owners.iter().all(|owner| core.has_met(owner))
-        {
-            self.catalog.end();
-            self.seen.moves += 1;
+            return;
         }
+        let Some((_, from)) = self.catalog.move_underway.filter(|(to, _)| *to == node) else {
+            return;
+        };
+        // Who leaves is passed over, as if it were silent, where it is no quorum by itself.
+        let Sort { answers, acks, staleness, .. } = self.sort;
+        let asks_two = answers > 1 || staleness.is_some() && acks < members.owners.len();
+        let is_spared = joint.is_some() && acks > 1 && asks_two;
+        if !members.owners.iter().all(|id| core.has_met(id) || is_spared && id == from) {
+            return;
+        }
+        match joint {
+            Some(joint) if joint != known => _ = self.world.request(node, Request::Members(joint)),
+            Some(_) if self.world.is_writing(node) => {}
+            _ => {
+                self.catalog.end();
+                self.seen.moves += 1;
+            }
+        }
+    }
+
+    /// A move ends as soon as it may, and just then some are cut off, from the catalog as well.
+    fn hasten(&mut self) {
+        let (Some((learner, _)), before) = (self.catalog.move_underway, self.seen.moves) else {
+            return;
+        };
+        self.follow(learner);
+        if self.seen.moves > before {
+            let away = self.nodes.iter().copied().filter(|_| self.prng.chance(1, 2));
+            self.apart = away.collect();
+        }
+    }
+
+    /// Whether quorums that meet do so throughout.
+    fn is_steady(&self) -> bool {
+        self.sort.joint || self.mood.moves == 0
     }
 
     fn network(&mut self) {
@@ -344,8 +388,7 @@ impl Trial {
                 if overlap { Duration::ZERO } else { self.sort.staleness.unwrap_or_default() };
             let floor = self.truth.floor(&key, (self.elapsed, lag));
             let past = self.pasts.get(&(client, key.clone())).cloned().unwrap_or_default();
-            // While owners change, quorums need not meet.
-            let goes_on = self.sort.repairs_first && self.mood.moves == 0;
+            let goes_on = self.sort.repairs_first && self.is_steady();
             let shown = self.shown.get(&key).filter(|_| goes_on).cloned().unwrap_or_default();
             let waits = Waits::Read { key: key.clone(), floor, client, past, shown };
             self.waiting.insert(context, waits);
@@ -363,7 +406,7 @@ impl Trial {
     /// What is acknowledged of a key, if any two writes meet.
     fn met_by_writes(&self, key: &Bytes) -> Vec<Dot> {
         let Sort { acks, sloppy, .. } = self.sort;
-        let meet = 2 * acks > self.catalog.owners.len() && !sloppy && self.mood.moves == 0;
+        let meet = 2 * acks > self.catalog.owners.len() && !sloppy && self.is_steady();
         let acked = self.truth.floor(key, (self.elapsed, Duration::ZERO));
         acked.iter().filter(|_| meet).filter_map(|it| Some(it.dot?.0)).collect()
     }
@@ -371,7 +414,8 @@ impl Trial {
     fn write(&mut self, node: NodeId, (client, context): (usize, u64), key: Bytes) {
         let core = self.world.core(node).expect("it runs");
         let read = self.saw.remove(&(client, key.clone()));
-        let owner = core.is_owner();
+        // An only owner that is joint asks first, as others do.
+        let owner = core.is_owner() && core.config.weigh([node]) > 0;
         let known = core.look(&key);
         let after = self.sessions[client].past(Guarantees::ALL);
         let knows = owner && known.seen.covers(&after);
@@ -510,9 +554,8 @@ impl Trial {
                 self.sessions[client].read(known);
                 self.pasts.entry((client, key.clone())).or_default().read(known);
                 self.heard_of(client, known);
-                // While owners change, quorums need not overlap.
                 let overlap = self.sort.answers + self.sort.acks > self.catalog.owners.len();
-                let overlap = (overlap || self.sort.staleness.is_some()) && self.mood.moves == 0;
+                let overlap = (overlap || self.sort.staleness.is_some()) && self.is_steady();
                 // Where the latest wins, a deletion takes what it has beaten with it.
                 if overlap && !self.sort.sloppy && !self.sort.latest_wins {
                     self.truth.meets(known, &floor);
@@ -648,6 +691,37 @@ fn random_worlds_lose_nothing_and_converge() {
     assert!(sum.siblings > 300 && sum.hints > 300 && sum.repairs > 300, "{sum:?}");
     assert!(sum.lost_records > 50 && sum.restarts > 100, "{sum:?}");
     assert!(sum.released > 300 && sum.tombstones > 300 && sum.moves > 50, "{sum:?}");
+}
+
+/// The seeds of worlds with moves, in which reads must meet writes.
+fn with_joint_quorums() -> impl Iterator<Item = u64> {
+    (0..).filter(|seed| {
+        let Trial { sort, mood, catalog, .. } = Trial::new(*seed, true, Planted::NONE);
+        let meet = sort.answers + sort.acks > catalog.owners.len() || sort.staleness.is_some();
+        sort.joint && meet && !sort.latest_wins && mood.moves > 0 && mood.lose_stores < 900
+    })
+}
+
+fn run_moves(seed: u64, planted: Planted) -> Seen {
+    let mut trial = Trial::new(seed, true, planted);
+    trial.mood = Mood { moves: EAGER, cut: 3, lose: trial.mood.lose.min(20), ..trial.mood };
+    trial.run(4000)
+}
+
+#[test]
+fn reads_meet_writes_while_owners_change() {
+    let run = |seed| std::panic::catch_unwind(|| run_moves(seed, Planted::NONE)).map_err(|_| seed);
+    let moves: u64 = with_joint_quorums().take(40).map(|seed| run(seed).unwrap().moves).sum();
+    assert!(moves > 30, "{moves}");
+    let recorded = [
+        (454, Mutant::NoJointQuorum),
+        (1805, Mutant::AnswerOlderEpoch),
+        (1695, Mutant::ForgetEpoch),
+    ];
+    for (seed, mutant) in recorded {
+        let is_found = std::panic::catch_unwind(|| run_moves(seed, Planted::one(mutant))).is_err();
+        assert!(is_found && run(seed).is_ok(), "{mutant:?}");
+    }
 }
 
 #[test]

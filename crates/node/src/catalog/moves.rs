@@ -169,6 +169,18 @@ impl Catalog {
         self.owners_changed(name);
     }
 
+    /// Moves over quorums are joint from now on: a report that is on its way, of one that was not, must end nothing.
+    pub(super) fn renumber_moves(&mut self) {
+        let versions =
+            |it: &&mut Keyspace| matches!(it.contract.replication, Replication::Quorum { .. });
+        let partitions =
+            self.keyspaces.values_mut().filter(versions).flat_map(|it| &mut it.partitions);
+        for it in partitions.filter_map(Partition::move_underway_mut) {
+            self.epoch += 1;
+            it.epoch = self.epoch;
+        }
+    }
+
     /// Replicas without a leader go by the epoch of their keyspace: they have no log that says who is an owner.
     fn owners_changed(&mut self, name: &str) {
         let keyspace = name.split('/').next().and_then(|name| self.keyspaces.get_mut(name));

@@ -80,7 +80,9 @@ impl Node {
     /// How far the newest move of a partition over quorums is, as far as the replica here knows.
     pub(super) fn owners_progress(&self, partition: &Partition) -> Option<String> {
         let it = partition.newest_move.as_ref()?;
-        let core = self.quorums.members.get(&partition.group)?.core.registers();
+        let core = &self.quorums.members.get(&partition.group)?.core;
+        let is_joint = core.versions().is_some_and(|core| core.members().replaced.is_some());
+        let core = core.registers();
         let joins = core.and_then(Abd::joins).filter(|_| it.is_underway());
         let how = match joins {
             Some(_) if core.and_then(Abd::prepared).is_some() => {
@@ -88,6 +90,9 @@ impl Node {
             }
             Some((_, true)) => "the old owners are sealed, the new ones fetch what came last",
             Some((_, false)) => "new owners fetch what the old ones hold",
+            None if it.is_underway() && is_joint => {
+                "quorums are joint, the new owner fetches what came last"
+            }
             None if it.is_underway() => "the new owner catches up",
             None => it.progress(None),
         };

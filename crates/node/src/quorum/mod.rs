@@ -239,7 +239,6 @@ impl Node {
     }
 
     fn versions_config(&self, now: Now, info: &Replica, mode: QuorumMode) -> leaderless::Config {
-        let members = self.members_of(info);
         let contract = &info.keyspace.contract;
         let staleness = match contract.staleness {
             Some(Staleness::Age(age)) => Some(age),
@@ -267,11 +266,9 @@ impl Node {
             // Two clocks that are right differ by no more.
             max_ahead: now.wall_error * 2,
             planted: self.config.planted,
-            learner: members.learner,
-            leaves: members.leaves,
-            gives: members.gives,
-            ..leaderless::Config::new(info.replica, members.owners, members.others)
+            ..leaderless::Config::new(info.replica, info.owners(), Default::default())
         }
+        .among(self.members_of(info))
     }
 
     fn register_config(&self, info: &Replica, (r, w): (u16, u16)) -> abd::Config {

@@ -5,24 +5,59 @@
 //!
 //! A replica remembers who the owners are, by the epoch of its keyspace: a catalog that is older than that, as it is
 //! for a while after a start, says nothing new.
+//!
+//! Where quorums are meant to meet, each move numbers three configurations (`leaderless::epoch`). The catalog says when
+//! the first and the last begin. The joint one between them is begun by the new owner, once it has caught up: so a
+//! long copy, or one to a node that is lost meanwhile, makes no quorum harder to get.
 
 use super::served::Word;
 use crate::catalog::{CATALOG_GROUP, Change, Move, Standing};
+use crate::contract::{Contract, QuorumMode, Reads, Replication};
 use crate::gateway::Owner;
+use crate::level::JOINT_QUORUMS;
 use crate::message::{GroupId, Replica};
 use crate::proposal::Operation;
 use crate::state::{Node, Timer};
 use alloc::string::String;
-use leaderless::{Members, Request};
+use leaderless::{Leaderless, Members, Request};
 use protocol::quorum::majority;
 use protocol::{Effects, Input};
-use stdx::{NodeId, Now};
+use stdx::{Mutant, NodeId, Now};
+
+/// The configurations of a move, in their order.
+#[derive(Clone, Copy)]
+enum Phase {
+    Learning,
+    Joint,
+    /// Done, or given up.
+    Over,
+}
+
+impl Phase {
+    fn epoch(self, of: &Move) -> u64 {
+        of.epoch * 3 + self as u64
+    }
+}
+
+/// Whether a contract rests on any two of its quorums having a replica in common.
+fn quorums_meet(contract: &Contract) -> bool {
+    matches!(contract.replication, Replication::Quorum { mode: QuorumMode::Strict, .. })
+        || contract.reads == Reads::Repaired
+}
 
 impl Node {
     /// Who is there for a keyspace: its owners, who will be one, and all other nodes.
     pub(super) fn members_of(&self, info: &Replica) -> Members {
-        let owners = info.owners();
         let partition = self.catalog().partition(info.group);
+        // By the catalog's own level: one that is older may lack moves that no replica has numbered.
+        let numbers =
+            self.catalog().level() >= JOINT_QUORUMS && quorums_meet(&info.keyspace.contract);
+        let numbered = partition.filter(|_| numbers).and_then(|partition| {
+            let it = partition.newest_move.as_ref()?;
+            let phase = if it.is_underway() { Phase::Learning } else { Phase::Over };
+            Some((phase.epoch(it), partition.serving().iter().map(|(_, node)| *node).collect()))
+        });
+        let (epoch, owners) = numbered.unwrap_or_else(|| (0, info.owners()));
         let underway = partition.and_then(|partition| partition.move_underway());
         let joins =
             |it: &Move| it.to.iter().map(|(_, node)| *node).find(|node| !owners.contains(*node));
@@ -32,7 +67,7 @@ impl Node {
             nodes.filter(|node| !owners.contains(*node) && learner != Some(*node)).collect();
         let way = self.catalog().served_by(info.group).and_then(|(it, _)| it.reshard.as_ref());
         let gives = way.is_some_and(|way| way.from == info.group);
-        Members { owners, learner, others, leaves: self.is_leaving(), gives }
+        Members { epoch, owners, learner, replaced: None, others, leaves: self.is_leaving(), gives }
     }
 
     /// The catalog has moved: replicas learn of other owners, and of nodes that have come or gone.
@@ -87,28 +122,18 @@ impl Node {
         let underway = self.catalog().moves().filter(|(_, it)| it.is_underway());
         let learns = |id: &GroupId| {
             let member = self.quorums.members.get(id)?;
-            (member.core.versions()?.members().learner == Some(me)).then_some(member)
+            let core = member.core.versions()?;
+            (core.members().learner == Some(me)).then_some((member, core))
         };
         let mut waits = false;
-        let mut done: Vec<(GroupId, String, u64)> = Vec::new();
+        let mut done: Vec<(GroupId, String, Move)> = Vec::new();
         for (partition, it) in underway {
-            let Some(member) = learns(&partition.group) else { continue };
+            let Some((member, core)) = learns(&partition.group) else { continue };
             waits = true;
-            let stays = |owner: NodeId| it.to.iter().any(|(_, node)| *node == owner);
-            let core = member.core.versions().expect("it learns");
-            // Whoever leaves and is silent is not waited for: should it come back, it brings home what it knows.
-            let owners = member.info.owners();
-            let count = owners.iter().filter(|owner| core.has_met(*owner)).count();
-            // Nor is one whose turn comes next, or two that are lost would wait for each other.
-            let is_next = |owner| {
-                !self.catalog().register().is_member(owner) && count >= majority(owners.len())
-            };
-            let met = |owner| {
-                core.has_met(owner)
-                    || (!stays(owner) || is_next(owner)) && !self.answers(now, owner)
-            };
-            if owners.iter().all(met) && count > 0 {
-                done.push((partition.group, partition.name.clone(), it.epoch));
+            let is_durable =
+                core.met_at() <= out.durable() || self.config.planted.is(Mutant::ReportBeforeSync);
+            if is_durable && self.has_met_all(now, (&member.info, core), it) {
+                done.push((partition.group, partition.name.clone(), it.clone()));
             }
         }
         if waits {
@@ -116,8 +141,43 @@ impl Node {
             let next = self.timers.get(Timer::Move).map_or(again, |at| at.min(again));
             self.timers.set(Timer::Move, Some(next));
         }
-        for (id, name, epoch) in done {
-            self.report_owners(now, id, (name, epoch), out);
+        for (id, name, it) in done {
+            self.end_phase(now, id, (name, &it), out);
+        }
+    }
+
+    /// Whether the learner of a move knows all that the owners do who can be waited for.
+    fn has_met_all(&self, now: Now, (info, core): (&Replica, &Leaderless), it: &Move) -> bool {
+        let stays = |owner: NodeId| it.to.iter().any(|(_, node)| *node == owner);
+        // Whoever leaves and is silent is not waited for: should it come back, it brings home what it knows.
+        let owners = info.owners();
+        let count = owners.iter().filter(|owner| core.has_met(*owner)).count();
+        // Nor is one whose turn comes next, or two that are lost would wait for each other.
+        let is_next =
+            |owner| !self.catalog().register().is_member(owner) && count >= majority(owners.len());
+        let met = |owner| {
+            core.has_met(owner) || (!stays(owner) || is_next(owner)) && !self.answers(now, owner)
+        };
+        owners.iter().all(met) && count > 0
+    }
+
+    /// The learner here has met all under its configuration: the next one begins.
+    fn end_phase(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        (name, it): (String, &Move),
+        out: &mut Effects<Node>,
+    ) {
+        let members = self.quorums.members[&id].core.versions().expect("it learns").members();
+        let (joint, skips) = (Phase::Joint.epoch(it), self.config.planted.is(Mutant::SkipJoint));
+        if members.epoch == 0 || members.epoch == joint || skips {
+            self.report_owners(now, id, (name, it.epoch), out);
+        } else if members.epoch == Phase::Learning.epoch(it) {
+            let leaves = |owner: &NodeId| it.to.iter().all(|(_, node)| node != owner);
+            let replaced = members.owners.iter().find(leaves);
+            let request = Request::Members(Members { epoch: joint, replaced, ..members });
+            self.drive_quorum(now, id, Word::Versions(Input::Request(request)), out);
         }
     }
 
@@ -138,8 +198,13 @@ impl Node {
 
     /// Whether this node leaves the cluster, and holds nothing that others may lack.
     pub(crate) fn is_free(&self) -> bool {
-        // It must have refused to take more before it has nothing.
-        let done = |core: &leaderless::Leaderless| core.members().leaves && !core.owes();
+        // It must have refused to take more before it has nothing. An owner takes more, and the catalog's leader hears
+        // before it does that it is none.
+        let done = |core: &Leaderless| {
+            let Members { leaves, others, .. } = core.members();
+            let is_other = others.contains(self.identity.node);
+            leaves && !core.owes() && (is_other || self.config.planted.is(Mutant::FreeWhileOwner))
+        };
         self.is_leaving() && self.quorums().all(|(_, core)| done(core))
     }
 

@@ -32,6 +32,8 @@ pub(super) struct Name {
     pub(super) kind: Kind,
     /// 0 for a read repair that nobody waits for; and for fetched keys, of which one piece is asked for at a time.
     pub(super) ticket: u64,
+    /// Of a copy: one that is refused as outdated is sent again under its ticket.
+    epoch: u64,
 }
 
 /// Such a message, on its way to a link.
@@ -82,7 +84,11 @@ impl Parcel {
             _ => return Err(packet),
         };
         let Some((kind, ticket)) = what else { return Err(packet) };
-        let name = Name { group, to, kind, ticket };
+        let epoch = match &packet.content {
+            Content::Quorum { message: Versions::Store { under: Some(it), .. }, .. } => it.epoch,
+            _ => 0,
+        };
+        let name = Name { group, to, kind, ticket, epoch };
         Ok(Parcel { name, bytes: cargo as u64 + FRAME, since, is_early, packet })
     }
 

@@ -391,6 +391,7 @@ fn records() -> Vec<(&'static str, Record)> {
         seen: Default::default(),
         given: 2,
         fenced: Default::default(),
+        under: None,
     };
     let founders = [(1, vec![NodeId(1), NodeId(2), NodeId(3)])].into();
     let moves = Moves { founders, gone: [(1, NodeId(3))].into() };

@@ -63,6 +63,40 @@ fn an_owner_over_quorums_leaves_and_what_it_alone_knew_does_not() {
     }
 }
 
+/// Its last move ends while it takes writes whose copies are all lost.
+#[test]
+fn an_owner_over_quorums_is_not_struck_out_before_it_has_been_heard_out() {
+    let loses_writes = |planted| {
+        let mut trio = Trio::four(planted);
+        let create =
+            "KEYSPACE CREATE shop CONSISTENCY eventual REPLICATION quorum N=3 R=1 W=1 PARTIAL";
+        assert_eq!(trio.run(0, 1, &[create]), "+OK");
+        trio.turns(1_000);
+        let at = (0..4).rfind(|n| trio.versions(*n).is_owner()).expect("three are");
+        trio.loses = |content| {
+            matches!(
+                content,
+                crate::Content::Quorum { message: leaderless::Message::Store { .. }, .. }
+            )
+        };
+        assert_eq!(trio.run(0, 1, &[&format!("NODE DECOMMISSION {}", at + 1)]), "+OK");
+        let mut written = 0;
+        while trio.versions(at).is_owner() {
+            written += usize::from(trio.run(at, 1, &[&format!("SET shop:{written} x")]) == "+OK");
+            trio.turns(10);
+            assert!(written < 5_000, "it never leaves");
+        }
+        assert!(trio.turn_until(|it| !it.stops.is_empty()), "it is not dismissed");
+        trio.cut = Some(NodeId(at as u64 + 1));
+        trio.turns(5_000);
+        (0..4).filter(|n| *n != at).any(|n| trio.versions(n).counts().keys < written)
+    };
+    assert_eq!(
+        [Planted::NONE, Planted::one(Mutant::FreeWhileOwner)].map(loses_writes),
+        [false, true]
+    );
+}
+
 #[test]
 fn owners_over_quorums_are_replaced_one_at_a_time() {
     let mut trio = Trio::four(Planted::NONE);

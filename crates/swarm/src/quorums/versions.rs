@@ -430,9 +430,8 @@ pub(super) fn versions(
         cutter: cuts.then(|| Cutter::new("cart")),
         read: BTreeMap::new(),
         books: Books::default(),
-        // While owners change, quorums need not meet.
-        overlap: quorums.contains("STRICT") && !moves,
-        monotonic: quorums.contains("repaired") && !moves,
+        overlap: quorums.contains("STRICT"),
+        monotonic: quorums.contains("repaired"),
         broken: None,
         operations: [0; 3],
         laid: BTreeSet::new(),

@@ -6,7 +6,10 @@ use abd::{Message, Version};
 use stdx::{NodeId, Position};
 
 fn parcel(message: Message) -> Parcel {
-    let content = Content::Register { group: 2, from: NodeId(1), to: NodeId(2), message };
+    in_packet(Content::Register { group: 2, from: NodeId(1), to: NodeId(2), message })
+}
+
+fn in_packet(content: Content) -> Parcel {
     let packet = Packet { cluster: 0, disk: 0, life: 0, vouched: Position(0), content };
     Parcel::of(Instant(0), packet, true).unwrap()
 }
@@ -31,4 +34,19 @@ fn replies_have_their_share_the_newest_first_and_each_once() {
     }
     let order: Vec<_> = core::iter::from_fn(|| backlog.next()).map(|it| it.name.ticket).collect();
     assert_eq!(order, [1, 10, 11, 12, 13, 14, 15, 16, 3, 17, 18, 2]);
+}
+
+#[test]
+fn a_copy_under_a_newer_configuration_is_not_the_one_that_has_just_left() {
+    let name = |epoch| {
+        let (owners, learner, replaced) = ([NodeId(2)].into_iter().collect(), None, None);
+        let under = Some(Box::new(leaderless::Configuration { epoch, owners, learner, replaced }));
+        let (key, known) = ([].into(), Default::default());
+        let message =
+            leaderless::Message::Store { ticket: 1, key, known, owed: None, is_new: true, under };
+        in_packet(Content::Quorum { group: 2, from: NodeId(1), to: NodeId(2), message }).name
+    };
+    let mut backlog = Backlog::default();
+    let leaves = [3, 3, 4].map(|it| backlog.is_first(Instant(0), name(it), Duration::from_secs(1)));
+    assert_eq!(leaves, [true, false, true]);
 }
