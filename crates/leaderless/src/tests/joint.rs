@@ -30,6 +30,12 @@ impl Cluster {
         whom.iter().for_each(|id| self.step(*id, Input::Request(Request::Members(members(epoch)))));
     }
 
+    /// With what its host knows then.
+    fn restart_under(&mut self, id: u64, epoch: u64) {
+        self.cores[id as usize - 1].config = self.core(id).config.clone().among(members(epoch));
+        self.restart(id);
+    }
+
     /// The learner meets all but those that are `silent`; then 2 and 4 hear that it is an owner.
     fn move_past(&mut self, silent: &[u64]) {
         self.away = silent.to_vec();
@@ -67,8 +73,12 @@ fn write() -> Request {
 }
 
 fn read(answers: usize) -> Request {
+    read_of(answers, 0)
+}
+
+fn read_of(answers: usize, at_once: usize) -> Request {
     let (key, floor) = (key(0), Dots::default());
-    Request::Read { context: 0, key, answers, at_once: 0, floor, alone: false }
+    Request::Read { context: 0, key, answers, at_once, floor, alone: false }
 }
 
 fn is_missed(output: &Output) -> bool {
@@ -117,11 +127,59 @@ fn an_owner_that_was_passed_over_hears_of_it_from_whom_it_asks() {
 fn an_owner_remembers_the_configuration_though_its_host_does_not() {
     let story = |mut cluster: Cluster| {
         cluster.move_past(&[3]);
-        cluster.cores[0].config = cluster.core(1).config.clone().among(members(FIRST));
-        cluster.restart(1);
+        cluster.restart_under(1, FIRST);
         cluster.has_two_quorums(3)
     };
     assert_eq!(both(Mutant::ForgetEpoch, story), [false, true]);
+}
+
+#[test]
+fn also_one_that_it_was_started_with() {
+    let mut cluster = Cluster::strict(Planted::NONE);
+    cluster.restart_under(1, JOINT);
+    cluster.move_past(&[3]);
+    cluster.restart_under(1, FIRST);
+    assert!(!cluster.has_two_quorums(3));
+}
+
+#[test]
+fn a_read_that_waits_for_its_repair_waits_for_both_sides() {
+    let mut cluster = Cluster::strict(Planted::NONE);
+    cluster.cores[2].config.repairs_first = true;
+    assert!(matches!(cluster.outcome(3, &[1, 2, 4], write()), Output::Failed { .. }));
+    cluster.enter(&[1, 2, 3, 4], JOINT);
+    cluster.away = std::vec![2];
+    cluster.step(3, Input::Request(read_of(2, 3)));
+    cluster.away = std::vec![2, 4];
+    cluster.deliver(&|_| false);
+    assert_eq!((cluster.core(1).counts().keys, cluster.outputs.len()), (1, 0));
+    cluster.away = std::vec![2];
+    assert!(cluster.until(&[3], |it| matches!(it.outputs[..], [Output::Read { .. }])));
+}
+
+#[test]
+fn an_only_owner_that_is_joint_asks_before_it_replaces() {
+    let mut cluster = Cluster::new(1, 1);
+    cluster.cores.iter_mut().for_each(|core| core.config.sloppy = false);
+    let ([old, new], only) = ([1, 2].map(NodeId), |id| NodeSet::from_iter([id]));
+    let (learner, replaced) = (Some(new), Some(old));
+    let joint =
+        Members { epoch: JOINT, owners: only(old), learner, replaced, ..Members::default() };
+    let last = Members { epoch: LAST, owners: only(new), others: only(old), ..Members::default() };
+    cluster.step(1, Input::Request(Request::Members(joint)));
+    cluster.step(2, Input::Request(Request::Members(last)));
+    assert!(matches!(cluster.outcome(2, &[1], write()), Output::Written { .. }));
+    assert!(matches!(cluster.outcome(1, &[], write()), Output::Written { replaced: 1, .. }));
+}
+
+#[test]
+fn an_answer_is_as_old_as_it_is_on_either_side() {
+    let mut config = Cluster::strict(Planted::NONE).core(1).config.clone().among(members(JOINT));
+    config.acks = 2;
+    for seconds in [[0, 5, 1, 9], [0, 5, 9, 1]] {
+        let ages = (1..).map(NodeId).zip(seconds.map(Duration::from_secs)).collect();
+        assert_eq!(config.age(&ages), Some(Duration::from_secs(5)));
+    }
 }
 
 #[test]
@@ -180,15 +238,9 @@ fn former_owners_that_compare_themselves_with_each_other_are_behind() {
 /// No timer rings: who is told that it is outdated asks again at once.
 #[test]
 fn a_joint_configuration_serves_without_any_one_replica_and_without_a_pause() {
-    for (away, request) in (2..=4).flat_map(|id| [(id, write()), (id, read(2))]) {
+    for (away, request) in (2..=4).flat_map(|id| [(id, write()), (id, read_of(2, 3))]) {
         let mut cluster = Cluster::strict(Planted::NONE);
         cluster.enter(&[2, 3, 4], JOINT);
-        let request = match request {
-            Request::Read { context, key, answers, floor, alone, .. } => {
-                Request::Read { context, key, answers, at_once: 3, floor, alone }
-            }
-            other => other,
-        };
         cluster.begin(1, &[away], request);
         let is_served =
             matches!(cluster.outputs[..], [Output::Read { .. } | Output::Written { .. }]);
@@ -205,8 +257,7 @@ fn a_former_owner_that_has_forgotten_its_keys_has_not_forgotten_the_configuratio
     assert!(cluster.until(&[3], |it| it.core(3).clock().is_empty()));
     // What is before its newest record may be released.
     cluster.logs[2] = Vec::from_iter(cluster.logs[2].pop());
-    cluster.cores[2].config = cluster.core(3).config.clone().among(members(FIRST));
-    cluster.restart(3);
+    cluster.restart_under(3, FIRST);
     assert_eq!(cluster.core(3).members(), members(LAST));
 }
 
