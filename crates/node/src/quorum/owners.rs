@@ -198,14 +198,13 @@ impl Node {
 
     /// Whether this node leaves the cluster, and holds nothing that others may lack.
     pub(crate) fn is_free(&self) -> bool {
-        // It must have refused to take more before it has nothing. An owner takes more, and the catalog's leader hears
-        // before it does that it is none.
-        let done = |core: &Leaderless| {
-            let Members { leaves, others, .. } = core.members();
-            let is_other = others.contains(self.identity.node);
-            leaves && !core.owes() && (is_other || self.config.planted.is(Mutant::FreeWhileOwner))
-        };
-        self.is_leaving() && self.quorums().all(|(_, core)| done(core))
+        // It must have refused to take more before it has nothing.
+        let done = |core: &Leaderless| core.members().leaves && !core.owes();
+        // So must an owner be none, or one to be: the catalog's leader hears of that before it does.
+        let early = self.config.planted.is(Mutant::FreeWhileOwner);
+        self.is_leaving()
+            && (early || !self.catalog().holds_any(self.identity.node))
+            && self.quorums().all(|(_, core)| done(core))
     }
 
     fn is_leaving(&self) -> bool {
