@@ -12,6 +12,7 @@ use std::vec::Vec;
 use stdx::Duration;
 
 const FIRST: u64 = 0;
+const LEARNING: u64 = 1;
 const JOINT: u64 = 2;
 const LAST: u64 = 3;
 
@@ -19,6 +20,7 @@ fn members(epoch: u64) -> Members {
     let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<NodeSet>();
     let (owners, others, learner, replaced) = match epoch {
         FIRST => (ids(&[1, 2, 3]), ids(&[4]), None, None),
+        LEARNING => (ids(&[1, 2, 3]), ids(&[]), Some(NodeId(4)), None),
         JOINT => (ids(&[1, 2, 3]), ids(&[]), Some(NodeId(4)), Some(NodeId(3))),
         _ => (ids(&[1, 2, 4]), ids(&[3]), None, None),
     };
@@ -111,6 +113,36 @@ fn nor_do_they_read_or_list_past_a_write_of_the_present_ones() {
         let failure = Failure::TooFew { have: 1, need: 2 };
         assert_eq!(sound, Output::Failed { context: 0, failure });
         assert!(is_missed(&planted));
+    }
+}
+
+/// Else 1 and 2 would be a quorum that misses theirs.
+#[test]
+fn the_learner_and_the_owner_that_it_replaces_count_as_one() {
+    let mut cluster = Cluster::strict(Planted::NONE);
+    cluster.enter(&[1, 2, 3, 4], JOINT);
+    let failed = |failure| Output::Failed { context: 0, failure };
+    assert_eq!(cluster.outcome(3, &[1, 2], write()), failed(Failure::Unknown { have: 1, need: 2 }));
+    assert_eq!(cluster.outcome(3, &[1, 2], read(2)), failed(Failure::TooFew { have: 1, need: 2 }));
+}
+
+#[test]
+fn whom_the_learner_has_met_before_it_was_joint_it_has_to_meet_again() {
+    let mut cluster = Cluster::strict(Planted::NONE);
+    cluster.enter(&[4], LEARNING);
+    assert!(cluster.until(&[4], |it| it.core(4).has_met(NodeId(1))));
+    cluster.enter(&[4], JOINT);
+    assert!(!cluster.core(4).has_met(NodeId(1)));
+}
+
+/// The catalog never says that quorums are joint, and the host repeats it with each change.
+#[test]
+fn a_host_that_knows_an_older_configuration_takes_nothing_back() {
+    let mut cluster = Cluster::strict(Planted::NONE);
+    cluster.enter(&[1], JOINT);
+    for epoch in [FIRST, LEARNING] {
+        cluster.enter(&[1], epoch);
+        assert_eq!(cluster.core(1).members(), members(JOINT));
     }
 }
 
