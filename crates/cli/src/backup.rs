@@ -10,6 +10,7 @@ mod origin;
 pub(crate) mod parts;
 mod progress;
 pub(crate) mod read;
+pub(crate) mod sums;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unfinished;

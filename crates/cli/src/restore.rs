@@ -10,6 +10,7 @@ mod target;
 use crate::backup::common::Common;
 use crate::backup::manifest::{File, Manifest};
 use crate::backup::parts::{Part, are_alike, complete, cut_of, table_of};
+use crate::backup::sums::Sums;
 use crate::backup::{moment, read, unfinished};
 use crate::client::Client;
 use crate::login::Login;
@@ -99,18 +100,20 @@ pub(crate) fn run(args: &Restore) -> Result<(), Failure> {
 fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure> {
     let (keyspace, before) = (parts[0].1.whose(), &parts[0].1.contract);
     let contract = contract(args, &parts[0].1)?;
-    let state = |(dir, manifest): &Part, at| match args.partial {
-        true => read::replay(dir, manifest, at, Planted::NONE).map(|(state, _)| state),
-        false => read::state(dir, manifest, at, Planted::NONE),
+    let state = |(dir, manifest): &Part, at, sums: &mut Sums| match args.partial {
+        true => read::replay((dir, manifest), at, sums, Planted::NONE).map(|(state, _)| state),
+        false => read::state((dir, manifest), at, sums, Planted::NONE),
     };
+    let moment = moment::of(&parts.iter().map(|(dir, _)| dir.as_path()).collect::<Vec<_>>())?;
     let names = Target::connect(args, keyspace)?.keyspaces()?;
     let (mut wanted, mut only) = (Vec::new(), None);
-    for part @ (dir, manifest) in parts {
-        let at = args.at.or(moment::of(dir)?).unwrap_or(manifest.last().index);
-        let (state, id) = (state(part, at)?, backup_id(manifest, at)?);
+    for (nth, part @ (dir, manifest)) in parts.iter().enumerate() {
+        let at = args.at.or(moment.as_ref().map(|it| it[nth])).unwrap_or(manifest.last().index);
+        let mut sums = read::sums_after((dir, manifest), at);
+        let (state, id) = (state(part, at, &mut sums)?, backup_id(manifest, at)?);
         // It may be all that is left.
-        if let Err(why) = read::is_as_served(dir, manifest, &state) {
-            out::line(format_args!("WARNING: {why}"));
+        if let Some(why) = sums.doubt(at) {
+            out::line(format_args!("WARNING: {}: {why}", dir.display()));
         }
         let (dir, name, keys) = (dir.display(), &manifest.keyspace, state.keys());
         out::line(format_args!("{dir}: whole; {keys} keys of keyspace {name} at position {at}"));
@@ -130,7 +133,7 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     }
     for (nth, part) in parts.iter().enumerate() {
         let Wanted { id, at, .. } = wanted[nth];
-        let state = only.take().map_or_else(|| state(part, at), Ok)?;
+        let state = only.take().map_or_else(|| state(part, at, &mut Sums::default()), Ok)?;
         // By its place: a partition that was split off has a number of its own, and a new keyspace counts them through.
         let name = target.partitions(before)?.swap_remove(nth);
         target.fill(&name, id, state)?;
@@ -140,7 +143,7 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     let all: u64 = wanted.iter().map(|it| it.keys).sum();
     let place = match parts.len() {
         1 => format!("as of position {}", wanted[0].at),
-        count if moment::of(&parts[0].0)?.is_some() => {
+        count if moment.is_some() => {
             format!("with {count} partitions as of one moment")
         }
         count => format!("with {count} partitions, each as of its own position"),

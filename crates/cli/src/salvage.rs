@@ -1,7 +1,7 @@
 //! `atoll salvage`: a backup from the folders of stopped nodes, when no majority is left to give one.
 
 use crate::backup::chunks::Kind;
-use crate::backup::common::Common;
+use crate::backup::common::{self, Common};
 use crate::backup::manifest::Manifest;
 use crate::backup::{Place, folder_of, write};
 use crate::config::Begin;
@@ -57,20 +57,40 @@ pub(crate) fn run(args: &Salvage) -> Result<(), Failure> {
         folder.read(&mut salvage, |group| groups.contains(&group))?;
     }
     let job = Job { args, options: &options, salvage, catalog: &catalog, is_current };
-    let failed = |it: &&Keyspace| {
-        job.keyspace(it).err().map(|why| format!("keyspace {} is not salvaged: {why}", it.name))
-    };
-    let mut missing: Vec<String> = keyspaces.iter().filter_map(failed).collect();
-    // Keyspaces may have been salvaged one by one before.
-    let is_left = keyspaces.iter().any(|it| args.dir.join(&it.name).exists())
-        && Common::read(&args.dir) == Ok(None);
-    if args.keyspace.is_none() && (missing.len() < keyspaces.len() || is_left) {
-        let users = catalog.users().map(|(name, user)| user.line(name));
-        let libraries = catalog.libraries().iter().map(|(name, it)| (name.clone(), &it.code()[..]));
-        let common = Common::new(users, libraries);
-        missing.extend(common.and_then(|it| it.write(&args.dir)).err());
+    let (mut tried, mut missing) = (Vec::new(), Vec::new());
+    for keyspace in keyspaces {
+        let (name, outcome) = (keyspace.name.as_str(), job.keyspace(keyspace));
+        tried.push((name, outcome.is_ok()));
+        missing.extend(outcome.err().map(|why| format!("keyspace {name} is not salvaged: {why}")));
     }
+    missing.extend(write_common(args, &catalog, &tried).err());
     if missing.is_empty() { Ok(()) } else { Err(missing.join("\n")) }
+}
+
+/// Has `_CLUSTER` say which keyspaces are beside it, and which are not. Its users and functions are no more replaced
+/// than those are: this salvage may be from older folders than the last.
+fn write_common(args: &Salvage, catalog: &Catalog, tried: &[(&str, bool)]) -> Result<(), Failure> {
+    let names = catalog.iter().map(|it| it.name.as_str());
+    let there: Vec<&str> = names.filter(|name| args.dir.join(name).exists()).collect();
+    if there.is_empty() {
+        return Ok(());
+    }
+    let users = catalog.users().map(|(name, user)| user.line(name));
+    let libraries = catalog.libraries().iter().map(|(name, it)| (name.clone(), &it.code()[..]));
+    // It has spoken of keyspaces that are all gone: somebody begins anew.
+    let is_anew = args.keyspace.is_none() && there.iter().all(|it| tried.contains(&(it, true)));
+    let earlier = if is_anew { None } else { Common::read(&args.dir)? };
+    let common = match (earlier, &args.keyspace) {
+        (None, Some(_)) => return Ok(()),
+        (None, None) => Common::new(users, libraries)?,
+        (Some(earlier), None) if earlier.is_bare() => earlier.with(Common::new(users, libraries)?),
+        (Some(earlier), _) => {
+            let path = args.dir.join(common::NAME);
+            out::line(format_args!("{}: keeps the users and functions it has", path.display()));
+            earlier
+        }
+    };
+    common.salvaged(&there, tried).write(&args.dir)
 }
 
 /// The log of a stopped node.

@@ -15,7 +15,7 @@ use std::path::Path;
 use wire::resp::Reply;
 
 /// No keyspace can have this name.
-pub(super) const NAME: &str = "_CLUSTER";
+pub(crate) const NAME: &str = "_CLUSTER";
 
 /// What all keyspaces of a cluster have in common.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +78,25 @@ impl Common {
         Common { keyspaces, ..self }
     }
 
+    /// After a salvage, which has tried to write these keyspaces and says of each whether it did. `there` are those
+    /// that the folder has now.
+    pub(crate) fn salvaged(mut self, there: &[&str], tried: &[(&str, bool)]) -> Common {
+        self.keyspaces.extend(there.iter().map(ToString::to_string));
+        self.failed.retain(|name| !tried.contains(&(name, true)));
+        let absent = tried.iter().filter(|(name, _)| !there.contains(name));
+        self.failed.extend(absent.map(|(name, _)| name.to_string()));
+        for names in [&mut self.keyspaces, &mut self.failed] {
+            names.sort();
+            names.dedup();
+        }
+        self
+    }
+
+    /// With the users and functions of `other`.
+    pub(crate) fn with(self, other: Common) -> Common {
+        Common { users: other.users, libraries: other.libraries, ..self }
+    }
+
     /// Also in that of an earlier run, which is all that a bad one leaves.
     pub(super) fn note_failed(dir: &Path, failed: Vec<String>) -> Result<(), Failure> {
         let other = Common::read(dir).ok().flatten().filter(|it| it.failed != failed);
@@ -93,7 +112,7 @@ impl Common {
         }
     }
 
-    /// Whether this keyspace was no more at the last run. Older releases and salvages do not say.
+    /// Whether this keyspace was no more at the last run. Older releases do not say.
     pub(crate) fn has_left_out(&self, keyspace: &str) -> bool {
         !self.keyspaces.is_empty() && self.keyspaces.iter().all(|it| it != keyspace)
     }

@@ -63,16 +63,17 @@ pub(super) fn remove(dir: &Path) -> Result<(), Failure> {
     sync_folder(dir)
 }
 
-/// The position of the partition in the folder `part` at the moment of its backup, if that has one.
-pub(crate) fn of(part: &Path) -> Result<Option<u64>, Failure> {
-    let path = part.with_file_name(NAME);
-    let nth = part.file_name().and_then(|name| name.to_str()?.parse::<usize>().ok());
-    let Some(nth) = nth.filter(|_| path.exists()) else { return Ok(None) };
+/// The positions of the partitions in these folders at the moment of their backup, if that has one. All from one
+/// reading, since a run may replace the file at any time.
+pub(crate) fn of(parts: &[&Path]) -> Result<Option<Vec<u64>>, Failure> {
+    let nth = |part: &&Path| part.file_name()?.to_str()?.parse::<usize>().ok();
+    let places: Option<Vec<usize>> = parts.iter().map(nth).collect();
+    let path = parts.first().map(|part| part.with_file_name(NAME)).filter(|path| path.exists());
+    let Some((places, path)) = places.zip(path) else { return Ok(None) };
     let found = std::fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
     let positions: Vec<u64> =
         found.split_whitespace().map_while(|word| word.parse().ok()).collect();
-    let position = positions.get(nth).filter(|_| text(&positions) == found);
-    position
-        .map(|it| Some(*it))
-        .ok_or_else(|| format!("{}: damaged, or of another backup", path.display()))
+    let theirs: Option<Vec<u64>> = places.iter().map(|nth| positions.get(*nth).copied()).collect();
+    let theirs = theirs.filter(|_| text(&positions) == found);
+    theirs.map(Some).ok_or_else(|| format!("{}: damaged, or of another backup", path.display()))
 }

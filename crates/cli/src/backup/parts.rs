@@ -1,8 +1,10 @@
 //! Keyspaces and their partitions: as a cluster has them, and as a folder does.
 
+use super::folder_of;
 use super::manifest::{self, Manifest};
 use crate::Failure;
 use crate::client::{Client, Fields};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use wire::resp::Reply;
 
@@ -124,9 +126,25 @@ pub(crate) fn complete(dir: &Path) -> Result<Vec<Vec<Part>>, Failure> {
                  move its folder away"
             ));
         }
-        Ok(parts.to_vec())
+        are_in_place(parts).map(|()| parts.to_vec())
     };
     all.chunk_by(together).map(whole).collect()
+}
+
+/// Several partitions are told apart by their order alone: a copy of one must not stand in for another.
+fn are_in_place(parts: &[Part]) -> Result<(), Failure> {
+    let mut seen = BTreeSet::new();
+    for (nth, (dir, manifest)) in parts.iter().enumerate().filter(|_| parts.len() > 1) {
+        let (place, name) = (folder_of(Path::new(""), nth), &manifest.keyspace);
+        if !dir.ends_with(&place) || !seen.insert(name) {
+            return Err(format!(
+                "{}: has partition {name}; expected the folder {} as the backup has made it",
+                dir.display(),
+                place.display()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// How many partitions the keyspace had.

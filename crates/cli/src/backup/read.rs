@@ -2,6 +2,7 @@
 
 use super::chunks::{Kind, Reader};
 use super::manifest::{File, Manifest};
+use super::sums::Sums;
 use crate::Failure;
 use node::Replay;
 use node::contract::TableKind;
@@ -32,12 +33,12 @@ pub(super) fn chunks(
 
 /// The state as of `at`, unless it had only a part of its keys there.
 pub(crate) fn state(
-    dir: &Path,
-    manifest: &Manifest,
+    (dir, manifest): (&Path, &Manifest),
     at: u64,
+    sums: &mut Sums,
     planted: Planted,
 ) -> Result<Replay, Failure> {
-    let (state, has_closed) = replay(dir, manifest, at, planted)?;
+    let (state, has_closed) = replay((dir, manifest), at, sums, planted)?;
     let file = manifest.chain(at)?.last().expect("it has a full state");
     let amid = |what| {
         format!(
@@ -49,18 +50,20 @@ pub(crate) fn state(
         return Err(amid("was being restored"));
     }
     // A file begins and ends with all keys at home: so they are before the first stage in it, and in the last.
-    let at_its_end = || replay(dir, manifest, file.index, planted).map(|(it, _)| it.closed_since());
+    let mut at_its_end =
+        || replay((dir, manifest), file.index, sums, planted).map(|(it, _)| it.closed_since());
     if has_closed && at < file.index && at_its_end()? != state.closed_since() {
         return Err(amid("may have been split, with keys that are in no backup"));
     }
     Ok(state)
 }
 
-/// What the files make of it up to `at`; and whether a stage of a split or merge began in the last of them.
+/// What the files make of it up to `at`; and whether a stage of a split or merge began in the last of them. The sums
+/// that it passes are noted.
 pub(crate) fn replay(
-    dir: &Path,
-    manifest: &Manifest,
+    (dir, manifest): (&Path, &Manifest),
     at: u64,
+    sums: &mut Sums,
     planted: Planted,
 ) -> Result<(Replay, bool), Failure> {
     let chain = manifest.chain(at)?;
@@ -94,24 +97,25 @@ pub(crate) fn replay(
                 file.keys
             ));
         }
+        if let Some(state) = state.as_ref().filter(|_| file.index <= at) {
+            sums.note(file, state.sum());
+        }
     }
     let state = state.ok_or_else(|| format!("{}: no full state", dir.display()))?;
     let has_closed = state.closed_since() != before;
     Ok((state, has_closed))
 }
 
-/// Fails if the keyspace is known to have held something else at the position of `state`.
-pub(crate) fn is_as_served(dir: &Path, manifest: &Manifest, state: &Replay) -> Result<(), Failure> {
-    let (at, own) = (state.index(), format!("{:016x}", state.sum()));
-    let last = manifest.chain(at)?.last().filter(|file| file.index == at);
-    match last.and_then(|file| file.state.as_ref()).filter(|served| **served != own) {
-        None => Ok(()),
-        Some(served) => Err(format!(
-            "{}: at position {at} it sums up to {own}, the keyspace did to {served}: a replica that it was taken \
-             from has differed from the others",
-            dir.display()
-        )),
+/// The sums that follow `at`, as far as they can be read: a difference shows only at the end of a later file.
+pub(crate) fn sums_after((dir, manifest): (&Path, &Manifest), at: u64) -> Sums {
+    let mut sums = Sums::default();
+    let later = manifest.files.iter().skip_while(|file| file.index <= at);
+    let run = later.take_while(|file| file.kind == Kind::Log);
+    if let Some(last) = run.filter(|file| file.state.is_some()).last() {
+        // Damage beyond `at` does not keep that position from being restored.
+        let _ = replay((dir, manifest), last.index, &mut sums, Planted::NONE);
     }
+    sums
 }
 
 /// Checks everything in the folder: every byte, and that each run of files makes a state. Answers what it found.
@@ -133,12 +137,15 @@ pub(crate) fn verify(dir: &Path, planted: Planted) -> Result<Vec<String>, Failur
         if next.is_some_and(|next| next.kind == Kind::Log) {
             continue;
         }
-        let state = state(dir, &manifest, file.index, planted)?;
-        is_as_served(dir, &manifest, &state)
-            .map_err(|why| format!("{why}; take another folder"))?;
+        let mut sums = Sums::default();
+        let state = state((dir, &manifest), file.index, &mut sums, planted)?;
+        if let Some(why) = sums.doubt(file.index) {
+            return Err(format!("{}: {why}; take another folder", dir.display()));
+        }
+        said.extend(sums.doubt(0).map(|why| format!("  WARNING: {why}; later they agree")));
         said.push(format!("  whole: {} keys at position {}", state.keys(), state.index()));
     }
-    if let Some(at) = super::moment::of(dir)? {
+    if let Some(&[at]) = super::moment::of(&[dir])?.as_deref() {
         manifest.chain(at).map_err(|why| format!("{}: of the moment: {why}", dir.display()))?;
         said.push(format!("  the moment of all partitions: position {at}"));
     }

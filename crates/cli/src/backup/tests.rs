@@ -121,6 +121,22 @@ fn a_position_is_reached_without_a_gap_or_not_at_all() {
 }
 
 #[test]
+fn a_difference_is_a_doubt_from_the_full_state_on_until_the_sums_agree_again() {
+    let doubts = |served: [Option<u64>; 3]| {
+        let mut sums = super::sums::Sums::default();
+        for (index, served) in [10, 20, 30].into_iter().zip(served) {
+            let state = served.map(|it| format!("{it:016x}"));
+            sums.note(&File { state, ..entry(Kind::Log, 0, index) }, 7);
+        }
+        [10, 20, 25, 30].map(|at| sums.doubt(at).is_some())
+    };
+    assert_eq!(doubts([Some(7), None, Some(7)]), [false; 4]);
+    assert_eq!(doubts([Some(7), Some(8), None]), [true; 4]);
+    assert_eq!(doubts([Some(7), Some(7), Some(8)]), [true; 4]);
+    assert_eq!(doubts([Some(7), Some(8), Some(7)]), [true, true, true, false]);
+}
+
+#[test]
 fn a_moment_is_where_two_collects_agree() {
     // The second partition is written between the first two; keys of the first expire all the time.
     let mut said = [[(5, 5), (7, 7)], [(6, 5), (8, 8)], [(7, 5), (8, 8)]].into_iter();

@@ -629,6 +629,85 @@ fn no_position_is_restored_at_which_keys_were_elsewhere() {
     assert!(done && said.contains(": 2 keys"), "{said}");
 }
 
+/// As if the full state had been taken from a replica that differed.
+fn spoil_last_sum(dir: &Path) {
+    let mut text = std::fs::read_to_string(dir.join("MANIFEST")).expect("written");
+    text.truncate(text.rfind("xxh3").expect("sealed"));
+    text.insert(text.rfind("state\": \"").expect("a sum") + "state\": \"".len(), 'f');
+    let sealed = format!("{text}xxh3 {:016x}\n", storage::hash_of(text.as_bytes()));
+    std::fs::write(dir.join("MANIFEST"), sealed).expect("writable");
+}
+
+#[test]
+fn a_sum_that_differs_is_not_forgotten_with_the_next_run() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let run = |lines: &[&str]| {
+        does(&cluster, lines);
+        let (done, said) = backup(&cluster, 1, &dir);
+        assert!(done, "{said}");
+        let after = said.split("position ").nth(1).expect("said");
+        after.split(|it: char| !it.is_ascii_digit()).next().expect("a number").to_owned()
+    };
+    let full = run(&["KEYSPACE CREATE account", "SET account:a 1"]);
+    let differs = run(&["SET account:b 2"]);
+    spoil_last_sum(&dir);
+    let agrees = run(&["FLUSHALL"]);
+    let (done, said) = atoll(&["backup", "verify", dir.to_str().expect("a path")]);
+    assert!(done && said.contains("later they agree"), "{said}");
+    for (at, warns) in [(full, true), (differs, true), (agrees, false)] {
+        does(&cluster, &["KEYSPACE DROP account"]);
+        let (done, said) = restore(&cluster, 1, &dir, &["--at", &at]);
+        assert!(done && said.contains("has differed") == warns, "{at}: {said}");
+    }
+}
+
+#[test]
+fn a_copy_of_one_partition_does_not_stand_in_for_another() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    does(&cluster, &["KEYSPACE CREATE account PARTITIONS 2", "SET account:a 1"]);
+    assert!(backup(&cluster, 1, &dir).0);
+    let verify = || atoll(&["backup", "verify", dir.to_str().expect("a path")]);
+    let [first, second, aside] = ["0000", "0001", "0000.bak"].map(|name| dir.join(name));
+    std::fs::rename(&second, &aside).expect("there");
+    fails(verify(), "expected the folder 0001");
+    std::fs::rename(&aside, &second).expect("there");
+    for file in std::fs::read_dir(first).expect("there").flatten() {
+        std::fs::copy(file.path(), second.join(file.file_name())).expect("writable");
+    }
+    fails(restore(&cluster, 1, &dir, &[]), "0001: has partition account/0");
+}
+
+#[test]
+fn a_salvaged_folder_says_what_it_lacks_and_keeps_its_users() {
+    let ((_guard, dir), mut old) = (folder(), Cluster::start(""));
+    let (config, early) =
+        (old.write_config("salvage.toml", &old.config(1)), dir.with_extension("early"));
+    let paths = [config, old.folder(1), old.folder(2), early.clone(), dir.clone()];
+    let [config, one, two, copy, into] = paths.each_ref().map(|it| it.to_str().expect("a path"));
+    let salvage = |more: &[&str]| atoll(&[&["salvage", "--config", config], more].concat());
+    let cart = "KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum N=3 R=2 W=2";
+    does(&old, &["KEYSPACE CREATE account", cart]);
+    old.kill(3);
+    does(&old, &["SET account:a 1", "ACL SETUSER hired on"]);
+    std::fs::rename(old.folder(3), &early).expect("there");
+    [1, 2].into_iter().for_each(|node| old.kill(node));
+    fails(salvage(&["--from", one, "--from", two, into]), "keyspace cart is not salvaged");
+    let verify = || atoll(&["backup", "verify", into]);
+    let (done, said) = verify();
+    assert!(done && said.contains("keyspace cart is older or missing"), "{said}");
+    std::fs::remove_dir_all(dir.join("default")).expect("there");
+    fails(verify(), "not in the folder: default");
+
+    fails(salvage(&["--from", copy, "--partial", into]), "keeps the users");
+    let (done, said) = verify();
+    assert!(done && !said.contains("keyspace account is older"), "{said}");
+    assert!(std::fs::read_to_string(dir.join("_CLUSTER")).expect("written").contains("hired"));
+
+    ["default", "account"].iter().for_each(|it| _ = std::fs::remove_dir_all(dir.join(it)));
+    salvage(&["--from", copy, "--partial", into]);
+    assert!(!std::fs::read_to_string(dir.join("_CLUSTER")).expect("written").contains("hired"));
+}
+
 #[test]
 fn entries_that_lead_to_another_state_than_the_keyspace_had_are_named() {
     let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
@@ -640,11 +719,7 @@ fn entries_that_lead_to_another_state_than_the_keyspace_had_are_named() {
     }
     let verify = || atoll(&["backup", "verify", dir.to_str().expect("a path")]);
     assert!(verify().0);
-    let manifest = std::fs::read_to_string(dir.join("MANIFEST")).expect("written");
-    let body =
-        manifest[..manifest.rfind("xxh3").expect("sealed")].replace("state\": \"", "state\": \"f");
-    let sealed = format!("{body}xxh3 {:016x}\n", storage::hash_of(body.as_bytes()));
-    std::fs::write(dir.join("MANIFEST"), sealed).expect("writable");
+    spoil_last_sum(&dir);
     let (done, said) = verify();
     assert!(!done && said.contains("has differed from the others"), "{said}");
     let new = Cluster::start("");
