@@ -33,8 +33,10 @@ pub(crate) fn run(args: &Dev) -> Result<(), Failure> {
     }
     let kept = if temporary.is_some() { "temporary, removed at the end" } else { "kept" };
     out::line(format_args!("data    {} ({kept})", dir.display()));
-    let result = nodes::runtime()?.block_on(watch(&handles, started, args.port));
-    let stopped = nodes::stop(handles);
+    let result = nodes::runtime()?.block_on(watch(&handles, started));
+    let (dismissed, others): (Vec<_>, _) = handles.into_iter().partition(NodeHandle::is_dismissed);
+    let stopped = nodes::stop(others);
+    let _ = nodes::stop(dismissed); // That one does not start again is no failure of the others.
     if let Some(temporary) = temporary {
         temporary.close().map_err(|e| format!("cannot remove {}: {e}", dir.display()))?;
     }
@@ -92,12 +94,12 @@ fn start(args: &Dev, dir: &Path) -> Result<Vec<NodeHandle>, Failure> {
     Ok(handles)
 }
 
-async fn watch(handles: &[NodeHandle], started: Instant, port: u16) -> Result<(), Failure> {
+async fn watch(handles: &[NodeHandle], started: Instant) -> Result<(), Failure> {
     let mut signals = nodes::Signals::listen()?;
     tokio::select! {
         all = ready(handles) => {
             if all {
-                welcome(started.elapsed(), port);
+                welcome(started.elapsed(), handles);
             } else {
                 out::line(format_args!("not ready after {PATIENCE:?}; see /readyz and the log"));
             }
@@ -117,7 +119,7 @@ async fn watch(handles: &[NodeHandle], started: Instant, port: u16) -> Result<()
 async fn ready(handles: &[NodeHandle]) -> bool {
     let until = Instant::now() + PATIENCE;
     while Instant::now() < until {
-        if handles.iter().all(|handle| handle.wait_ready(Duration::ZERO)) {
+        if handles.iter().all(|it| it.is_dismissed() || it.wait_ready(Duration::ZERO)) {
             return true;
         }
         tokio::time::sleep(GLANCE).await;
@@ -125,18 +127,24 @@ async fn ready(handles: &[NodeHandle]) -> bool {
     false
 }
 
-/// The number of the first node that ended by itself.
+/// The number of the first node that ended by itself, and not because it was taken out.
 async fn any_ended(handles: &[NodeHandle]) -> usize {
     loop {
-        if let Some(at) = handles.iter().position(NodeHandle::has_ended) {
+        if let Some(at) = handles.iter().position(|it| it.has_ended() && !it.is_dismissed()) {
             return at + 1;
         }
         tokio::time::sleep(GLANCE * 20).await;
     }
 }
 
-fn welcome(took: Duration, port: u16) {
-    let other = port + 1;
+fn welcome(took: Duration, handles: &[NodeHandle]) {
+    for (number, _) in (1..).zip(handles).filter(|(_, it)| it.is_dismissed()) {
+        out::line(format_args!("node {number} was taken out, and does not run"));
+    }
+    let running = handles.iter().filter(|it| !it.is_dismissed());
+    let mut ports = running.map(|it| it.addresses().client.port());
+    let port = ports.next().unwrap_or_default();
+    let other = ports.next().unwrap_or(port);
     out::line(format_args!(
         "ready in {} ms; Ctrl-C stops it. Try this:\n\
          \n\

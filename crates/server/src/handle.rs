@@ -98,6 +98,8 @@ enum Stage {
     Ready,
     /// Its thread has ended.
     Ended,
+    /// It was struck out of its cluster, in this life or an earlier one, and its thread ends.
+    Dismissed,
 }
 
 /// Where the node's thread tells how far it is.
@@ -116,6 +118,10 @@ impl Progress {
 
     pub(crate) fn ready(&self) {
         self.set(Stage::Ready);
+    }
+
+    pub(crate) fn dismissed(&self) {
+        self.set(Stage::Dismissed);
     }
 }
 
@@ -142,7 +148,7 @@ impl NodeHandle {
         loop {
             match *stage {
                 Stage::Ready => return true,
-                Stage::Ended => return false,
+                Stage::Ended | Stage::Dismissed => return false,
                 Stage::Starting => {}
             }
             let left = until.saturating_duration_since(Instant::now());
@@ -156,7 +162,12 @@ impl NodeHandle {
 
     /// Whether the node has ended.
     pub fn has_ended(&self) -> bool {
-        matches!(*self.progress.stage(), Stage::Ended)
+        matches!(*self.progress.stage(), Stage::Ended | Stage::Dismissed)
+    }
+
+    /// Whether that is because it was struck out of its cluster.
+    pub fn is_dismissed(&self) -> bool {
+        matches!(*self.progress.stage(), Stage::Dismissed)
     }
 
     /// Resolves when the node has ended, by [`NodeHandle::stop`] or by itself.
@@ -228,7 +239,10 @@ fn open(
     let (mut engine, now) = (Tables::open(options)?, clock::within(options.clock_error));
     let fill = &mut |ask| engine.carry_out(ask).map_err(|e| e.to_string());
     let opened = node::start(log, config, now, rng, Some(fill), &mut |_, _| {});
-    let node::Opened { host, log, events } = opened.map_err(|e| failed(&e))?;
+    let node::Opened { host, log, events } = opened.map_err(|e| match e {
+        node::OpenError::Dismissed => StartError::Dismissed(options.dir.clone()),
+        e => failed(&e),
+    })?;
     let (node, neighbours) = (host.core().identity().node, host.core().neighbours());
     Ok(Opened { host, log, engine, events, node, neighbours })
 }
@@ -278,8 +292,11 @@ pub(crate) fn start_with<P: Served, J: Journal>(
         let _last = last;
         let rng = Prng::new(seed);
         let open = || open(&options, disk, clock::within(options.clock_error), rng.fork(0));
-        let opened = http::while_starting(listeners.http.as_ref(), open)?;
-        run(&options, (listeners, tls), opened, &rng, told, stopped)
+        let opened = http::while_starting(listeners.http.as_ref(), open);
+        if let Err(StartError::Dismissed(_)) = opened {
+            told.dismissed();
+        }
+        run(&options, (listeners, tls), opened?, &rng, told, stopped)
     };
     let thread = std::thread::Builder::new().name(name).spawn(body);
     let thread = thread.map_err(|e| StartError::Machine("start a thread", e))?;
@@ -299,7 +316,9 @@ impl Drop for Last {
             tracing::error!("a node's thread panicked: stopping the process");
             crate::stderr::abort();
         }
-        self.progress.set(Stage::Ended);
+        if !matches!(*self.progress.stage(), Stage::Dismissed) {
+            self.progress.set(Stage::Ended);
+        }
         self.ended.notify_one();
     }
 }

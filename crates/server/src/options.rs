@@ -97,6 +97,8 @@ pub enum StartError {
     Folder(FolderError),
     /// The log in the folder cannot be used: folder and reason.
     Log(PathBuf, String),
+    /// The folder is that of a node which was struck out.
+    Dismissed(PathBuf),
     /// The folder is empty and no cluster is to be founded; who has dialed, if that is why.
     Empty(PathBuf, Option<NodeId>),
     /// The folder is empty, and TLS fails with one who dials, and may be of the cluster: who and why.
@@ -131,6 +133,10 @@ impl fmt::Display for StartError {
             StartError::Tls(e) => write!(f, "cannot set up TLS: {e}"),
             StartError::Folder(e) => e.fmt(f),
             StartError::Log(folder, reason) => {
+                write!(f, "cannot open the log in {}: {reason}", folder.display())
+            }
+            StartError::Dismissed(folder) => {
+                let reason = node::OpenError::Dismissed;
                 write!(f, "cannot open the log in {}: {reason}", folder.display())
             }
             StartError::Empty(folder, caller) => {

@@ -1,5 +1,7 @@
 //! The loop around the host: what tasks and the log thread bring goes in, actions come out in order.
 
+mod ending;
+
 use crate::alarm::Alarm;
 use crate::busy_poll::{BusyPoll, Polled};
 use crate::client::READ_BYTES;
@@ -22,13 +24,9 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use stdx::{Duration, Instant, NodeId, Now, Numbered, Position};
 use storage::Answer;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, watch};
 use wire::Batch;
 
-/// How long the node may take to say that its clients are gone, and they to hang up.
-const FAREWELL: Duration = Duration::from_millis(250);
-/// It waits no longer for others to lead in its place, however patient: whoever stops it may kill it after 10 s.
-const HANDOVER: Duration = Duration::from_secs(3);
 /// A turn takes no more inputs after about so long: less than a heartbeat, many times a full batch of usual commands.
 const TURN: Duration = Duration::from_millis(20);
 /// Nor does a round write to more clients after so many bytes: the kernel copies them on this thread. No fewer than
@@ -63,6 +61,8 @@ pub(crate) struct Shard<P: Protocol> {
     pub(crate) polled: Polled,
     pub(crate) draining: Cell<bool>,
     pub(crate) drained: Notify,
+    /// The node was struck out, and has that on its disk.
+    dismissed: Notify,
     pub(crate) scratch: RefCell<Box<[u8]>>,
 }
 
@@ -93,6 +93,7 @@ impl<P: Served> Shard<P> {
             polled: parts.polled,
             draining: Cell::new(false),
             drained: Notify::new(),
+            dismissed: Notify::new(),
             scratch: RefCell::new(vec![0; READ_BYTES].into_boxed_slice()),
         }
     }
@@ -223,81 +224,6 @@ impl<P: Served> Turns<P> {
             courtesy: Courtesy::default(),
             poll,
             clock_error,
-        }
-    }
-
-    /// Turns until `stop`, then hands over, drains and ends the log.
-    pub(crate) async fn run(mut self, mut stop: mpsc::Receiver<Company>, config: &node::Config) {
-        let company = self.until(stop.recv()).await;
-        drop(stop);
-        // Beyond that an election without this node would have been quicker.
-        self.resign(config.election.1.min(HANDOVER)).await;
-        self.drain(config.request_timeout).await;
-        if let Some((others, own)) = company {
-            drop(own);
-            self.until(others.closed()).await;
-        }
-        self.log.join();
-        self.tables.join();
-    }
-
-    async fn until<T>(&mut self, event: impl Future<Output = T>) -> T {
-        tokio::pin!(event);
-        loop {
-            self.round();
-            tokio::select! {
-                biased;
-                outcome = &mut event => return outcome,
-                () = self.wait() => {}
-            }
-        }
-    }
-
-    /// Lets others lead. Clients are served meanwhile, as at any node.
-    async fn resign(&mut self, patience: Duration) {
-        let until = clock::mono() + patience;
-        let mut is_told = false;
-        while clock::mono() < until {
-            is_told = is_told || self.shard.host.borrow_mut().request(Request::Resign).is_ok();
-            self.round();
-            let is_busy = |host: &Host<P>| host.ready() || host.core().is_resigning();
-            if is_told && !is_busy(&self.shard.host.borrow()) {
-                return;
-            }
-            let _ = tokio::time::timeout(Duration::from_millis(20), self.wait()).await;
-        }
-    }
-
-    async fn drain(&mut self, patience: Duration) {
-        let shard = Rc::clone(&self.shard);
-        shard.draining.set(true);
-        shard.drained.notify_waiters();
-        shard.clients.borrow().values().for_each(|conn| conn.changed.notify_one());
-        let (until, mut is_told) = (clock::mono() + patience, false);
-        loop {
-            is_told = is_told || shard.host.borrow_mut().request(Request::Drain).is_ok();
-            self.round();
-            let left = until.since(clock::mono());
-            if shard.quiet() && !shard.host.borrow().ready() {
-                break;
-            }
-            if left.is_zero() {
-                tracing::warn!("closing clients that still wait for answers");
-                break;
-            }
-            let _ = tokio::time::timeout(left.min(Duration::from_millis(20)), self.wait()).await;
-        }
-        for conn in shard.clients.borrow().values() {
-            conn.cut();
-        }
-        // The node hears of it and says so: elements that its clients waited for go to others.
-        let until = clock::mono() + FAREWELL;
-        while clock::mono() < until
-            && (shard.host.borrow().ready()
-                || shard.clients.borrow().len() + shard.lines.count() > 0)
-        {
-            let _ = tokio::time::timeout(Duration::from_millis(5), self.wait()).await;
-            self.round();
         }
     }
 
@@ -457,7 +383,7 @@ impl<P: Served> Turns<P> {
             Output::Neighbours(neighbours) => self.shard.links.follow(neighbours),
             Output::Dismissed => {
                 tracing::warn!("{}", node::OpenError::Dismissed);
-                crate::stderr::exit(0)
+                self.shard.dismissed.notify_one();
             }
             Output::Stop(reason) => {
                 tracing::error!(reason, "this node must not go on: stopping");

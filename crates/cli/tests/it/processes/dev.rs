@@ -65,6 +65,27 @@ fn dev_command() {
 }
 
 #[test]
+fn a_node_that_is_taken_out_ends_alone_and_does_not_keep_the_others_from_starting() {
+    let (dir, port) = (tempfile::tempdir().expect("a folder"), port_base());
+    let folder = dir.path().to_str().expect("an ordinary path");
+    let connect = |node: u16| Client::connect(local(port + node - 1));
+    for is_first in [true, false] {
+        let mut process = start(folder, port);
+        let mut client = connect(2).expect("a node that is ready");
+        if is_first {
+            assert_eq!(client.text("KEYSPACE MOVE default TO 2,3"), "OK");
+            while client.text("NODE DECOMMISSION 1") != "OK" {}
+            while connect(1).is_ok() {}
+        }
+        while client.text("SET a 1") != "OK" {}
+        let is_named = process.out.lines().iter().any(|it| it.starts_with("node 1 was taken out"));
+        assert_eq!(is_named, !is_first);
+        process.signal("-INT");
+        assert_eq!(process.ended().code(), Some(0), "{}", process.last_words());
+    }
+}
+
+#[test]
 fn dev_command_says_which_port_is_taken() {
     let base = port_base();
     let taken = TcpListener::bind(local(base + 1)).expect("free a moment ago");
