@@ -51,10 +51,15 @@ impl Config {
         let owners = ages.iter().filter(|(id, _)| self.keeps(**id) && other != Some(**id));
         let mut known: Vec<Duration> = owners.map(|(_, age)| *age).collect();
         known.sort_unstable();
+        known.get(self.may_miss()).copied()
+    }
+
+    /// How many owners may lack an acknowledged write.
+    pub(crate) fn may_miss(&self) -> usize {
         assert!(self.acks > 0, "acknowledged by nobody");
         // An owner that is asked for every write misses none, unless it was replaced: only another could tell it that.
         let least = usize::from(self.staleness.is_some() && self.owners.len() > 1);
-        known.get(self.owners.len().saturating_sub(self.acks).max(least)).copied()
+        self.owners.len().saturating_sub(self.acks).max(least)
     }
 
     /// Whether an answer may lag by more than was declared.

@@ -52,7 +52,7 @@ impl Leaderless {
     ) -> Handled {
         let owners = self.config.owners.len();
         // A list does not say how old it is: under a bound, so many answer that they miss nothing.
-        let missed = self.config.staleness.map_or(0, |_| owners.saturating_sub(self.config.acks));
+        let missed = self.config.staleness.map_or(0, |_| self.config.may_miss());
         let need = answers.max(missed + 1).min(owners);
         let ticket = self.ticket();
         let task = Task::List { need, most, floor, heard: BTreeMap::new() };

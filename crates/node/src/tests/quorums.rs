@@ -338,6 +338,9 @@ fn an_owner_that_all_writes_wait_for_does_not_vouch_alone_for_long() {
     trio.turns(2_000);
     assert!(trio.run(2, 1, &["GET all:1"]).starts_with("-BEHIND keyspace all"));
     assert_eq!(trio.run(0, 1, &["GET all:1"]), "$4 milk");
+    let listed = trio.run(2, 1, &["KEYS all:*"]);
+    assert!(listed.starts_with("-CLUSTERDOWN"), "{listed}");
+    assert_eq!(trio.run(0, 1, &["KEYS all:*"]), "*1 $5 all:1");
 }
 
 #[test]
