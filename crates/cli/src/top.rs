@@ -67,7 +67,7 @@ fn look(args: &Top) -> Result<Vec<String>, Failure> {
             client.ask(&["INFO", "atoll"]).iter().for_each(|it| unled.extend(held(&text(it))));
             Ok::<_, Failure>(top)
         };
-        let asked = (!matches!(&*node.text("state")?, "silent" | "lost")).then(ask);
+        let asked = (!matches!(&*node.text("state")?, "silent" | "awaited" | "lost")).then(ask);
         match asked {
             Some(Ok(Reply::Array(partitions))) => {
                 for partition in partitions {

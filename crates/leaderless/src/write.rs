@@ -247,6 +247,8 @@ impl Leaderless {
         out: &mut Effects<Leaderless>,
     ) {
         match owed {
+            // It may be gone without another word, also if an old catalog has it for a learner.
+            Some(_) if self.config.leaves && !self.config.owners.contains(self.config.id) => return,
             Some(owner) if !self.config.owns() => {
                 if !self.keep_hint(now, place, (known, owner), out) {
                     return; // No room: another may have some.

@@ -32,7 +32,7 @@ use protocol::{Effects, Input};
 use pulse::Pulse;
 use raft::Raft;
 use slow::Verdict;
-use stdx::{Duration, Instant, Mutant, NodeId, Now};
+use stdx::{Duration, Instant, Mutant, NodeId, NodeSet, Now};
 use wire::wire_struct;
 
 /// So many groups are handed over in an interval at most.
@@ -81,6 +81,8 @@ pub(crate) struct Leaders {
     sending: Vec<Sending>,
     /// How much each peer holds.
     pub(crate) held: BTreeMap<NodeId, Held>,
+    /// Who has said farewell under the present register.
+    pub(crate) farewells: NodeSet,
     /// The last that was told how this node fares.
     told: NodeId,
     pub(crate) pulse: Pulse,
@@ -255,6 +257,7 @@ impl Node {
                 }
             }
         }
+        self.say_farewell(out);
         let mut all = self.able_peers(now);
         all.insert(me, standing);
         self.hand_out(now, all, out);

@@ -60,6 +60,7 @@
 //! | 39 | entries of the seventeenth |
 //! | 40 | over quorums, the answers to a sweep name the incarnation of their table |
 //! | 41 | over quorums that meet, replicas number their configurations, and a move goes through a joint one |
+//! | 42 | a node that leaves is struck out by its farewell, or when it was given up |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -74,7 +75,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 41;
+pub const LEVEL: u16 = 42;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -259,6 +260,8 @@ pub(crate) const ORDERS: u16 = 38;
 pub(crate) const INCARNATIONS: u16 = 40;
 /// And joint quorums while an owner is replaced.
 pub(crate) const JOINT_QUORUMS: u16 = 41;
+/// And farewells of nodes that leave.
+pub(crate) const FAREWELLS: u16 = 42;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.
@@ -292,6 +295,7 @@ pub(crate) fn is_news(packet: &Packet) -> bool {
             true
         }
         Content::Published { .. } | Content::Damaged { .. } | Content::Swamped => true,
+        Content::Farewell(_) => true,
         Content::Shortage(_) | Content::Capacity(_) | Content::Fitness { .. } => true,
         Content::Miscopied { .. } | Content::Agreed { .. } | Content::Unsealed { .. } => true,
         _ => packet.vouched > Position(0),

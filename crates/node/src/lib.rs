@@ -15,6 +15,7 @@
 //! | `reshard` | keys that go from one partition to another: splits, merges, names of a directory |
 //! | `resize`, `heat` | ranges that split and merge by themselves; which partitions and keys are asked most |
 //! | `nodes`, `invitation` | nodes that come and go: the register followed; how a newcomer begins |
+//! | `farewell` | when a node that leaves is struck out |
 //! | `liveness` | who answers, by the gossip of all |
 //! | `detour` | around a link that is cut |
 //! | `flaps` | a peer or a link that fails again and again is trusted later each time |
@@ -83,6 +84,7 @@ mod damage;
 mod detour;
 mod evidence;
 mod expiry;
+mod farewell;
 mod flaps;
 mod freight;
 mod gateway;

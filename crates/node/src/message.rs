@@ -225,6 +225,8 @@ pub enum Content {
         /// The message.
         message: Bytes,
     },
+    /// The sender may be struck out of the register of this version (`farewell`).
+    Farewell(u64),
     /// Who answers (`liveness`).
     Gossip(gossip::Packet),
     /// A packet on its way around a link that is cut (`detour`).
@@ -304,6 +306,7 @@ wire_enum!(Content, version 1 {
     50 => Dismissed { disk },
     51 => Nodes(nodes),
     52 => Holds { version, held },
+    53 => Farewell(version),
     60 => Publish { sharded, channel, message },
     61 => Published { number, sharded, channel, message },
     70 => Gossip(packet),

@@ -80,6 +80,9 @@ impl Node {
     pub(crate) fn meet_nodes(&mut self, now: Now, register: Nodes, out: &mut Effects<Node>) {
         if register.version() > self.cluster.nodes.version() {
             self.cluster.nodes = register;
+            if !self.config.planted.is(Mutant::BelieveOldFarewell) {
+                self.leaders.farewells = NodeSet::default();
+            }
             out.persist(Record::Cluster(self.cluster.clone()));
             self.alive.forget(|node| self.cluster.nodes.is_gone(node));
             self.timeouts.forget(|node| self.cluster.nodes.is_gone(node));
@@ -236,7 +239,7 @@ impl Node {
         let is_invited =
             |heir| self.cluster.nodes.get(heir).is_some_and(|it| it.standing == Standing::Invited);
         let members = self.cluster.nodes.iter().filter(|(_, it)| match it.standing {
-            Standing::Leaving { heir } => heir.is_some_and(is_invited),
+            Standing::Leaving { heir, .. } => heir.is_some_and(is_invited),
             standing => standing == Standing::Member,
         });
         u16::try_from(members.count()).unwrap_or(u16::MAX)
@@ -304,14 +307,10 @@ impl Node {
                 false => Change::Move { name, nodes },
             });
         }
-        let members = self.groups[&CATALOG_GROUP].raft.configuration();
-        // One that is silent brings nothing home any more.
-        let free = |node| !up(node) || self.leaders.is_free(node);
-        let empty =
-            |node: &NodeId| !catalog.holds_any(*node) && !members.votes(*node) && free(*node);
-        if let Some(node) = catalog.register().leaving().find(empty) {
-            return Some(Change::Nodes(NodeChange::Strike { node }));
+        if let Some(strike) = self.next_strike(now) {
+            return Some(Change::Nodes(strike));
         }
+        let catalog = self.catalog();
         // Nothing is planned for a keyspace while its keys change hands.
         let rests = !catalog.is_busy(&|_| true) && catalog.reshards().next().is_none();
         // Not while it waits for a node: a newcomer may be known before it is heard.
@@ -338,7 +337,7 @@ impl Node {
                 && self.catalog().indispensable(*node, None).is_ok()
                 && self.movable(now, *node).is_ok()
         });
-        lost.map(|node| Change::Nodes(NodeChange::Leave { node, heir: None }))
+        lost.map(|node| Change::Nodes(NodeChange::Leave { node, heir: None, awaited: false }))
     }
 
     /// Who should be in the catalog's group next, if this node leads it; and whether there is nothing left to do.

@@ -210,8 +210,7 @@ impl Node {
             Content::Write { group, body } => self.forwarded_write(now, group, from, body, out),
             Content::Read { group, ticket, body } => {
                 let asker = Asker { node: from, life: packet.life, number: ticket };
-                self.start_read(now, group, (asker, false), body, out);
-                self.asked_astray(now, group, out);
+                self.forwarded_read(now, group, (asker, body), out);
             }
             Content::Answer { group, number, life, outcome, .. } => {
                 if life == self.identity.life || planted.is(Mutant::AnswerOfEarlierLife) {
@@ -244,6 +243,7 @@ impl Node {
                 self.hear_published((from, Some(number)), (sharded, channel, message), out);
             }
             Content::Holds { version, held } => self.hear_holds(from, (version, held), out),
+            Content::Farewell(version) => self.hear_farewell(from, version),
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),
             Content::Shortage(shortage) => self.disks.hear(now, from, shortage),
@@ -257,6 +257,17 @@ impl Node {
             Content::Dismissed { disk } => self.hear_dismissed(disk, out),
             Content::Disowned { disk, life } => self.hear_disowned(from, (disk, life), out),
         }
+    }
+
+    fn forwarded_read(
+        &mut self,
+        now: Now,
+        group: GroupId,
+        (asker, body): (Asker, crate::Body),
+        out: &mut Effects<Node>,
+    ) {
+        self.start_read(now, group, (asker, false), body, out);
+        self.asked_astray(now, group, out);
     }
 
     fn hear_dismissed(&mut self, disk: u64, out: &mut Effects<Node>) {

@@ -25,6 +25,7 @@ mod drivers;
 mod etcd;
 mod evidence;
 mod explain;
+mod farewell;
 mod full;
 mod functions;
 mod golden;

@@ -261,6 +261,16 @@ pub enum Mutant {
     ReportBeforeSync,
     /// node: one that leaves says that it holds nothing while it is an owner over quorums.
     FreeWhileOwner,
+    /// node: one that leaves is struck out as soon as it is silent, though nobody has given it up.
+    StrikeSilent,
+    /// node: it is struck out while the configuration without its vote is not committed.
+    StrikeUnsettled,
+    /// node: after a start it has forgotten that it leaves, until its catalog has caught up.
+    ForgetLeaving,
+    /// node: it says farewell before its disk knows that it leaves.
+    FarewellBeforeSync,
+    /// node: a farewell is believed under a later register.
+    BelieveOldFarewell,
     /// leaderless, abd: all are waited for equally long, however far or busy they are.
     FixedPatience,
     /// leaderless: a sweep counts as whole although somebody still holds hints.

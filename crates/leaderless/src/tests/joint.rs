@@ -126,6 +126,19 @@ fn the_learner_and_the_owner_that_it_replaces_count_as_one() {
     assert_eq!(cluster.outcome(3, &[1, 2], read(2)), failed(Failure::TooFew { have: 1, need: 2 }));
 }
 
+/// After a start its host may know that it leaves, and still have it for a learner.
+#[test]
+fn a_learner_that_leaves_stands_in_for_nobody() {
+    let keys = |leaves| {
+        let mut cluster = Cluster::new(3, 1);
+        let members = Members { epoch: 0, leaves, ..members(LEARNING) };
+        cluster.step(4, Input::Request(Request::Members(members)));
+        cluster.outcome(1, &[2, 3], write());
+        cluster.core(4).counts().keys
+    };
+    assert_eq!([true, false].map(keys), [0, 1]);
+}
+
 #[test]
 fn whom_the_learner_has_met_before_it_was_joint_it_has_to_meet_again() {
     let mut cluster = Cluster::strict(Planted::NONE);

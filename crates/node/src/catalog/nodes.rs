@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use stdx::{NodeId, NodeSet};
-use wire::{wire_enum, wire_struct};
+use wire::{absent, wire_enum, wire_struct};
 
 /// So many replicas of the catalog vote, if there are nodes for it: two may fail. More would only make each change of
 /// the catalog wait for more disks.
@@ -61,10 +61,17 @@ pub enum Standing {
     Leaving {
         /// Who should get it, if that can be.
         heir: Option<NodeId>,
+        /// It was not silent when it was taken out, so nobody has given up what only it may hold (`farewell`).
+        awaited: bool,
     },
 }
 
-wire_enum!(Standing, version 1 { 1 => Invited, 2 => Member, 3 => Leaving { heir } });
+wire_enum!(Standing, version 1 {
+    1 => Invited,
+    2 => Member,
+    4 => Leaving { heir, awaited } if *awaited,
+    3 => Leaving { heir, awaited: absent },
+});
 
 /// A change of the register.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +104,8 @@ pub enum NodeChange {
         node: NodeId,
         /// Who should get what it holds, if that can be.
         heir: Option<NodeId>,
+        /// As in [`Standing::Leaving`].
+        awaited: bool,
     },
     /// The opposite, for as long as it is there.
     Stay {
@@ -107,6 +116,8 @@ pub enum NodeChange {
     Strike {
         /// Its number.
         node: NodeId,
+        /// The version of the register of which that was true.
+        register: Option<u64>,
     },
     /// Whether replicas are to be spread evenly over the nodes.
     Balance {
@@ -141,9 +152,11 @@ pub enum NodeChange {
 wire_enum!(NodeChange, version 1 {
     1 => Invite { disk, address, zone, replaces },
     2 => Present { node, disk, address, zone },
-    3 => Leave { node, heir },
+    10 => Leave { node, heir, awaited } if *awaited,
+    3 => Leave { node, heir, awaited: absent },
     4 => Stay { node },
-    5 => Strike { node },
+    11 => Strike { node, register } if register.is_some(),
+    5 => Strike { node, register: absent },
     6 => Balance { wanted },
     7 => Arrive { node, disk, address, zone },
     8 => Weigh { node, weight },
@@ -386,7 +399,7 @@ impl Catalog {
             NodeChange::Present { node, disk, address, zone } => {
                 self.register.present(node, disk, address, zone)
             }
-            NodeChange::Leave { node, heir } => self.leave(node, heir),
+            NodeChange::Leave { node, heir, awaited } => self.leave(node, heir, awaited),
             NodeChange::Stay { node } => match self.register.get(node).map(|it| it.standing) {
                 Some(Standing::Leaving { .. }) => {
                     self.recall_moves_from(node);
@@ -394,7 +407,8 @@ impl Catalog {
                 }
                 _ => Changed::Refused(format!("node {node} is not about to leave")),
             },
-            NodeChange::Strike { node } => self.strike(node),
+            NodeChange::Strike { register: Some(it), .. } if it != before => Changed::Decided,
+            NodeChange::Strike { node, .. } => self.strike(node),
             NodeChange::Balance { wanted } => self.register.balance(wanted),
             NodeChange::Balanced { epoch } if epoch == self.epoch => self.register.balance(false),
             NodeChange::Balanced { .. } => Changed::Decided,
@@ -423,7 +437,7 @@ impl Catalog {
         if self.register.get(by).is_none_or(|it| it.standing != Standing::Invited) {
             return Changed::Invited(by); // It has started, and asks no more: this is late.
         }
-        let left = self.leave(lost, Some(by));
+        let left = self.leave(lost, Some(by), false);
         if matches!(left, Changed::Refused(_)) {
             self.register.all.remove(&by);
             return left;
@@ -431,7 +445,7 @@ impl Catalog {
         Changed::Invited(by)
     }
 
-    fn leave(&mut self, node: NodeId, heir: Option<NodeId>) -> Changed {
+    fn leave(&mut self, node: NodeId, heir: Option<NodeId>, awaited: bool) -> Changed {
         let Some(known) = self.register.get(node) else {
             return Changed::Refused(format!("no node {node} in this cluster"));
         };
@@ -444,7 +458,7 @@ impl Catalog {
         }
         match self.indispensable(node, heir) {
             Err(why) => Changed::Refused(why),
-            Ok(()) => self.register.set(node, Standing::Leaving { heir }),
+            Ok(()) => self.register.set(node, Standing::Leaving { heir, awaited }),
         }
     }
 

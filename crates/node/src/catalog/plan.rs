@@ -191,7 +191,9 @@ impl Catalog {
             let (mut to, mut leaving): (Vec<NodeId>, Vec<NodeId>) =
                 from.iter().partition(|node| self.register.is_member(**node));
             if is_leaderless(keyspace.contract.replication) && leaving.len() > 1 {
-                to.extend(leaving.drain(1..)); // One owner at a time.
+                // One owner at a time. A silent one first: another's move would need it.
+                leaving.sort_by_key(|node| able(*node));
+                to.extend(leaving.drain(1..));
             }
             if leaving.is_empty() {
                 return None;
@@ -203,7 +205,7 @@ impl Catalog {
                 let loads = &mut self.hosting(loads, contract, Some(node) == witness);
                 loads.retain(|target, _| left.admits((keyspace, partition), node, *target));
                 let heir = match self.register.get(node)?.standing {
-                    Standing::Leaving { heir } => heir.filter(|heir| !to.contains(heir)),
+                    Standing::Leaving { heir, .. } => heir.filter(|heir| !to.contains(heir)),
                     _ => None,
                 };
                 let standing = heir.and_then(|heir| Some(self.register.get(heir)?.standing));

@@ -53,7 +53,7 @@ impl Node {
             self.send_parts(now, id, true, parts, out);
             return Ok(());
         }
-        let asked = match self.asked_of_nodes(&args)? {
+        let asked = match self.asked_of_nodes(now, &args)? {
             _ if args.is(1, "list") && args.len() == 2 => None,
             Some(asked) => Some(asked),
             None => {
@@ -76,24 +76,30 @@ impl Node {
     }
 
     /// What a command wants of the register, and whether only to know what would follow.
-    fn asked_of_nodes(&self, args: &Args) -> Result<Option<(NodeChange, bool)>, Reply> {
+    fn asked_of_nodes(&self, now: Now, args: &Args) -> Result<Option<(NodeChange, bool)>, Reply> {
         let last = args.len() - 1;
         let (cancel, preview) = (args.is(last, "cancel"), args.is(last, "dryrun"));
         let rest = args.len() - usize::from(cancel || preview);
         let node = |at| number(args.get(at));
+        let leave = |node| {
+            // Only who takes out a node that is surely silent has given it up.
+            let is_lost = self.is_there(now, node) == Ok(false);
+            let awaited = self.level >= crate::level::FAREWELLS && !is_lost;
+            NodeChange::Leave { node, heir: None, awaited }
+        };
         let change = match rest {
             2 if args.is(1, "leave") && cancel => NodeChange::Stay { node: self.identity.node },
-            2 if args.is(1, "leave") => NodeChange::Leave { node: self.identity.node, heir: None },
+            2 if args.is(1, "leave") => leave(self.identity.node),
             2 if args.is(1, "rebalance") => NodeChange::Balance { wanted: !cancel },
             3 if args.is(1, "decommission") && cancel => NodeChange::Stay { node: node(2)? },
-            3 if args.is(1, "decommission") => NodeChange::Leave { node: node(2)?, heir: None },
+            3 if args.is(1, "decommission") => leave(node(2)?),
             4 if args.is(1, "weight") && !cancel => {
                 let weight = data::integer(args.get(3)).and_then(|it| u32::try_from(it).ok());
                 let Some(weight) = weight else { return Ok(None) };
                 NodeChange::Weigh { node: node(2)?, weight }
             }
             5 if args.is(1, "replace") && args.is(3, "by") && !cancel => {
-                NodeChange::Leave { node: node(2)?, heir: Some(node(4)?) }
+                NodeChange::Leave { node: node(2)?, heir: Some(node(4)?), awaited: false }
             }
             _ => return Ok(None),
         };
@@ -115,7 +121,7 @@ impl Node {
             {
                 return Err(Reply::err(format!("ERR node {heir} is leaving itself")));
             }
-            NodeChange::Leave { node, heir: Some(_) } => self.replaceable(now, node)?,
+            NodeChange::Leave { node, heir: Some(_), .. } => self.replaceable(now, node)?,
             NodeChange::Leave { node, .. } => self.movable(now, node)?,
             _ => {}
         }
@@ -266,6 +272,7 @@ impl Node {
         let state = match registered.standing {
             Standing::Invited => "invited",
             Standing::Leaving { .. } if heard => "leaving",
+            leaving if self.awaits(leaving) => "awaited",
             Standing::Leaving { .. } => "lost",
             Standing::Member if heard && self.has_wrong_clock(now, node) => "wrong clock",
             Standing::Member if self.is_doubted(node) => "suspect",

@@ -11,7 +11,7 @@
 //! long copy, or one to a node that is lost meanwhile, makes no quorum harder to get.
 
 use super::served::Word;
-use crate::catalog::{CATALOG_GROUP, Change, Move, Standing};
+use crate::catalog::{CATALOG_GROUP, Change, Move};
 use crate::contract::{Contract, QuorumMode, Reads, Replication};
 use crate::gateway::Owner;
 use crate::level::JOINT_QUORUMS;
@@ -194,21 +194,5 @@ impl Node {
             let request = (Owner::Move(id), true, Operation::Catalog(Box::new(change)));
             self.request(now, CATALOG_GROUP, request, out);
         }
-    }
-
-    /// Whether this node leaves the cluster, and holds nothing that others may lack.
-    pub(crate) fn is_free(&self) -> bool {
-        // It must have refused to take more before it has nothing.
-        let done = |core: &Leaderless| core.members().leaves && !core.owes();
-        // So must an owner be none, or one to be: the catalog's leader hears of that before it does.
-        let early = self.config.planted.is(Mutant::FreeWhileOwner);
-        self.is_leaving()
-            && (early || !self.catalog().holds_any(self.identity.node))
-            && self.quorums().all(|(_, core)| done(core))
-    }
-
-    fn is_leaving(&self) -> bool {
-        let standing = self.catalog().register().get(self.identity.node).map(|it| it.standing);
-        matches!(standing, Some(Standing::Leaving { .. }))
     }
 }

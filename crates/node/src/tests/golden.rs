@@ -270,13 +270,15 @@ fn nodes() -> Vec<(&'static str, Operation)> {
     let (there, replaces) = (address.clone(), Some(NodeId(1)));
     let invite = NodeChange::Invite { disk, address: there, zone: zone.clone(), replaces };
     let present = NodeChange::Present { node: NodeId(2), disk, address, zone };
-    let leave = NodeChange::Leave { node: NodeId(2), heir: Some(NodeId(4)) };
+    let leave = NodeChange::Leave { node: NodeId(2), heir: Some(NodeId(4)), awaited: false };
     let all = [
         ("invite", invite),
         ("present", present),
         ("leave", leave),
         ("stay", NodeChange::Stay { node: NodeId(2) }),
-        ("strike", NodeChange::Strike { node: NodeId(2) }),
+        ("strike", NodeChange::Strike { node: NodeId(2), register: None }),
+        ("leave awaited", NodeChange::Leave { node: NodeId(2), heir: None, awaited: true }),
+        ("strike at", NodeChange::Strike { node: NodeId(2), register: Some(7) }),
         (
             "arrive",
             NodeChange::Arrive {
@@ -364,6 +366,7 @@ fn contents() -> Vec<(&'static str, Content)> {
         ("miscopied", Content::Miscopied { group: 3, index: 4, by: 300 }),
         ("unsealed", Content::Unsealed { group: 3, index: 4 }),
         ("swamped", Content::Swamped),
+        ("farewell", Content::Farewell(7)),
         ("timeout", Content::Timeout(Duration::from_millis(900))),
     ]
 }

@@ -237,6 +237,9 @@ fn a_node_that_is_struck_out_between_does_not_pass_for_drained() {
         }
         let idle = NodeId(6); // It neither votes nor holds anything.
         cluster.sides = vec![[idle].into()];
+        while cluster.core(0).is_there(cluster.time(), idle) != Ok(false) {
+            cluster.pass(1); // Or it would be awaited.
+        }
         cluster.ask(0, &format!("NODE DECOMMISSION {idle}"));
         let mut is_struck = false;
         for _ in 0..10_000 {

@@ -14,7 +14,7 @@ pub(super) struct Cluster {
     pub(super) nodes: Vec<Option<(Host<Node>, Log<SimDisk>)>>,
     pub(super) down: Vec<Option<SimDisk>>,
     pub(super) configure: Box<dyn Fn(u64) -> Config>,
-    mail: VecDeque<(NodeId, NodeId, Packet)>,
+    pub(super) mail: VecDeque<(NodeId, NodeId, Packet)>,
     pub(super) engines: Vec<Engine<SimDisk>>,
     /// The write under way at each node, and when it ends.
     writes: Vec<Option<(u64, Batch)>>,

@@ -83,7 +83,7 @@ fn a_preview_goes_on_after_keyspaces_over_quorums() {
     }
     let all = |node: &NodeId| catalog.partitions().all(|(_, it)| it.replica_on(*node).is_some());
     let node = (1..=5).map(NodeId).find(all).expect("12 replicas on 5 nodes");
-    let leave = NodeChange::Leave { node, heir: None };
+    let leave = NodeChange::Leave { node, heir: None, awaited: true };
     assert_eq!(catalog.change(Change::Nodes(leave)), Changed::Decided);
     assert_eq!(catalog.planned(ALL, &Room::default()).0.len(), 3);
 }
@@ -91,7 +91,7 @@ fn a_preview_goes_on_after_keyspaces_over_quorums() {
 #[test]
 fn a_node_that_leaves_is_emptied_and_zones_are_kept() {
     let mut catalog = catalog(&["a", "b", "c", "a", "b"], 20);
-    let leave = NodeChange::Leave { node: NodeId(2), heir: None };
+    let leave = NodeChange::Leave { node: NodeId(2), heir: None, awaited: true };
     assert_eq!(catalog.change(Change::Nodes(leave)), Changed::Decided);
     let plan = catalog.planned(ALL, &Room::default()).0;
     assert_eq!(plan.len(), 20);
@@ -103,7 +103,7 @@ fn a_node_that_leaves_is_emptied_and_zones_are_kept() {
     carried_out(&mut catalog, &plan);
     assert!(!catalog.holds_any(NodeId(2)));
     assert_eq!(
-        catalog.change(Change::Nodes(NodeChange::Strike { node: NodeId(2) })),
+        catalog.change(Change::Nodes(NodeChange::Strike { node: NodeId(2), register: None })),
         Changed::Decided
     );
     assert!(catalog.register().is_gone(NodeId(2)));
@@ -134,9 +134,9 @@ fn any_order_of_changes() {
                     };
                     NodeChange::Present { node, disk, address, zone }
                 }
-                2 => NodeChange::Leave { node, heir: None },
+                2 => NodeChange::Leave { node, heir: None, awaited: true },
                 3 => NodeChange::Stay { node },
-                4 => NodeChange::Strike { node },
+                4 => NodeChange::Strike { node, register: None },
                 _ => NodeChange::Balance { wanted: prng.chance(1, 2) },
             };
             if let Changed::Invited(node) = catalog.change(Change::Nodes(change)) {
@@ -154,7 +154,7 @@ fn any_order_of_changes() {
 
 #[test]
 fn no_more_is_planned_for_a_node_than_its_disk_holds() {
-    let leave = NodeChange::Leave { node: NodeId(2), heir: None };
+    let leave = NodeChange::Leave { node: NodeId(2), heir: None, awaited: true };
     let balance = NodeChange::Balance { wanted: true };
     for (zones, change, waits) in [
         ([""; 4], &leave, true),
@@ -174,7 +174,11 @@ fn no_more_is_planned_for_a_node_than_its_disk_holds() {
 fn moves_from_a_node_that_leaves_go_side_by_side_only_while_they_are_known_to_be_small() {
     for (size, expected) in [(Some(0), 32), (Some(5 << 20), 4), (Some(16 << 20), 1), (None, 1)] {
         let mut catalog = catalog(&[""; 4], 40);
-        catalog.change(Change::Nodes(NodeChange::Leave { node: NodeId(2), heir: None }));
+        catalog.change(Change::Nodes(NodeChange::Leave {
+            node: NodeId(2),
+            heir: None,
+            awaited: true,
+        }));
         let sizes = catalog.partitions().filter_map(|(_, it)| Some((it.group, size?))).collect();
         let (room, mut begun) = (Room { sizes, ..Room::default() }, 0);
         while let Some(planned) = catalog.next_move(ALL, &room) {
@@ -190,7 +194,10 @@ fn a_witness_does_not_keep_a_partition_in_the_zone_of_its_leaders() {
     for (zones, change) in [
         (&["e", "e", "w", "w", "t"][..], NodeChange::Balance { wanted: true }),
         (&["e", "e", "w", "w", "w", "e"], NodeChange::Balance { wanted: true }),
-        (&["e", "e", "w", "w", "w", "e"], NodeChange::Leave { node: NodeId(1), heir: None }),
+        (
+            &["e", "e", "w", "w", "w", "e"],
+            NodeChange::Leave { node: NodeId(1), heir: None, awaited: true },
+        ),
     ] {
         let mut catalog = catalog(zones, 1);
         let contract = crate::contract::parse(&["REPLICATION raft N=3 WITNESS ZONE e"], 3).unwrap();
