@@ -134,6 +134,11 @@ fn an_owner_that_was_given_up_and_is_back_is_awaited_again() {
 fn a_learner_that_has_reported_is_one_after_a_start() {
     let learner = |planted| {
         let mut cluster = with_cart(planted, None);
+        // A large catalog is seldom saved of its own accord.
+        let code = "#!lua name=l\nredis.register_function('f', function() end)\n--";
+        let code = format!("{code}{}", "x".repeat(600_000));
+        cluster.call(0, &["FUNCTION", "LOAD", &code].map(str::as_bytes).into_iter().collect());
+        cluster.pass(15_000);
         cluster.does(&format!("KEYSPACE MOVE cart TO {}", id(STAND_IN)));
         let has_reported = (0..10_000).any(|_| {
             cluster.pass(1);

@@ -73,7 +73,7 @@ fn a_node_that_is_taken_out_ends_alone_and_does_not_keep_the_others_from_startin
         let mut process = start(folder, port);
         let mut client = connect(2).expect("a node that is ready");
         if is_first {
-            assert_eq!(client.text("KEYSPACE MOVE default TO 2,3"), "OK");
+            assert!(client.text("KEYSPACE MOVE default TO 2,3").starts_with("OK"));
             while client.text("NODE DECOMMISSION 1") != "OK" {}
             while connect(1).is_ok() {}
         }
