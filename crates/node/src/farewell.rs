@@ -6,9 +6,9 @@
 //! time comes into it.
 //!
 //! Without a farewell goes only who is silent and was given up: by an operator who took it out while it was silent, or
-//! by `replace-after`, and has not been back since. Or where no keyspace has such writes.
+//! by `replace-after`. Or where no keyspace has such writes.
 
-use crate::catalog::{CATALOG_GROUP, Change, NodeChange, Registered, Standing};
+use crate::catalog::{CATALOG_GROUP, NodeChange, Standing};
 use crate::contract::Replication;
 use crate::level::FAREWELLS;
 use crate::message::Content;
@@ -58,27 +58,6 @@ impl Node {
         let is_current = version == self.cluster.nodes.version();
         if is_current || self.config.planted.is(Mutant::BelieveOldFarewell) {
             self.leaders.farewells.insert(from);
-        }
-    }
-
-    /// A node says which register it knows. If that has given it up, it is back, and may take writes again.
-    pub(crate) fn welcome_back(
-        &mut self,
-        now: Now,
-        node: NodeId,
-        register: u64,
-        out: &mut Effects<Node>,
-    ) {
-        let own = self.catalog().register();
-        let is_given_up =
-            |it: &Registered| matches!(it.standing, Standing::Leaving { awaited: false, .. });
-        if register == own.version()
-            && own.get(node).is_some_and(is_given_up)
-            && self.level >= FAREWELLS
-            && self.leads_catalog()
-            && self.has_lone_writes()
-        {
-            self.propose_change(now, Change::Nodes(NodeChange::Await { node, register }), out);
         }
     }
 

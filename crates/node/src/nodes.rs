@@ -30,14 +30,12 @@ impl Node {
     /// Another says what it holds, and which register it knows.
     pub(crate) fn hear_holds(
         &mut self,
-        now: Now,
         from: NodeId,
         (version, held): (u64, Held),
         out: &mut Effects<Node>,
     ) {
         self.leaders.held.insert(from, held);
         self.introduce(from, version, out);
-        self.welcome_back(now, from, version, out);
     }
 
     /// Another says which register it knows. Who leads the catalog may have joined while that node was away: it would

@@ -242,7 +242,7 @@ impl Node {
             Content::Published { number, sharded, channel, message } => {
                 self.hear_published((from, Some(number)), (sharded, channel, message), out);
             }
-            Content::Holds { version, held } => self.hear_holds(now, from, (version, held), out),
+            Content::Holds { version, held } => self.hear_holds(from, (version, held), out),
             Content::Farewell(version) => self.hear_farewell(from, version),
             Content::Nodes(register) => self.meet_nodes(now, register, out),
             Content::Gossip(message) => self.hear_gossip(now, from, message, out),

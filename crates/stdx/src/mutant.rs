@@ -259,8 +259,6 @@ pub enum Mutant {
     SkipJoint,
     /// node: a learner over quorums reports what is not on its disk yet.
     ReportBeforeSync,
-    /// node: it does so before it would know after a start that it learns.
-    ReportBeforeSnapshot,
     /// node: one that leaves says that it holds nothing while it is an owner over quorums.
     FreeWhileOwner,
     /// node: one that leaves is struck out as soon as it is silent, though nobody has given it up.

@@ -18,18 +18,17 @@ impl<P: Served> Turns<P> {
     /// Turns until `stop`, then hands over, drains and ends the log. One that is dismissed has nobody to hear it.
     pub(crate) async fn run(mut self, mut stop: mpsc::Receiver<Company>, config: &node::Config) {
         let shard = Rc::clone(&self.shard);
-        let stopped = async {
-            let company = self.until(stop.recv()).await;
-            drop(stop);
-            self.step_down(company, config).await;
+        let end = async {
+            tokio::select! {
+                company = stop.recv() => Some(company),
+                () = shard.dismissed.notified() => None,
+            }
         };
-        let is_dismissed = tokio::select! {
-            biased;
-            () = shard.dismissed.notified() => true,
-            () = stopped => false,
-        };
-        if is_dismissed {
-            self.progress.dismissed();
+        let end = self.until(end).await;
+        drop(stop);
+        match end {
+            Some(company) => self.step_down(company, config).await,
+            None => self.progress.dismissed(),
         }
         self.log.join();
         self.tables.join();

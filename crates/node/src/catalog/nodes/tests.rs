@@ -1,5 +1,4 @@
 use super::*;
-use stdx::NodeSet;
 
 /// Nodes 1, 2, ... in these zones.
 fn nodes(zones: &[&str]) -> Nodes {
