@@ -33,7 +33,15 @@ pub(crate) fn run(args: &Dev) -> Result<(), Failure> {
     }
     let kept = if temporary.is_some() { "temporary, removed at the end" } else { "kept" };
     out::line(format_args!("data    {} ({kept})", dir.display()));
-    let result = nodes::runtime()?.block_on(watch(&handles, started));
+    let result = nodes::runtime()?.block_on(async {
+        let result = watch(&handles, started).await;
+        NodeHandle::stop_together(&handles);
+        // One that still reads its log may yet find that it was taken out.
+        for handle in &handles {
+            handle.ended().await;
+        }
+        result
+    });
     let (dismissed, others): (Vec<_>, _) = handles.into_iter().partition(NodeHandle::is_dismissed);
     let stopped = nodes::stop(others);
     let _ = nodes::stop(dismissed); // That one does not start again is no failure of the others.
@@ -105,21 +113,22 @@ async fn watch(handles: &[NodeHandle], started: Instant) -> Result<(), Failure> 
             }
         }
         _ = signals.next() => return Ok(()),
-        node = any_ended(handles) => return Err(format!("node {node} stopped")),
+        why = broken(handles) => return Err(why),
     }
     tokio::select! {
         name = signals.next() => {
             out::line(format_args!("{name}: stopping"));
             Ok(())
         }
-        node = any_ended(handles) => Err(format!("node {node} stopped")),
+        why = broken(handles) => Err(why),
     }
 }
 
 async fn ready(handles: &[NodeHandle]) -> bool {
     let until = Instant::now() + PATIENCE;
     while Instant::now() < until {
-        if handles.iter().all(|it| it.is_dismissed() || it.wait_ready(Duration::ZERO)) {
+        let mut running = handles.iter().filter(|it| !it.is_dismissed()).peekable();
+        if running.peek().is_some() && running.all(|it| it.wait_ready(Duration::ZERO)) {
             return true;
         }
         tokio::time::sleep(GLANCE).await;
@@ -127,11 +136,14 @@ async fn ready(handles: &[NodeHandle]) -> bool {
     false
 }
 
-/// The number of the first node that ended by itself, and not because it was taken out.
-async fn any_ended(handles: &[NodeHandle]) -> usize {
+/// Until a node has ended that was not taken out, or none is left.
+async fn broken(handles: &[NodeHandle]) -> Failure {
     loop {
         if let Some(at) = handles.iter().position(|it| it.has_ended() && !it.is_dismissed()) {
-            return at + 1;
+            return format!("node {} stopped", at + 1);
+        }
+        if handles.iter().all(NodeHandle::is_dismissed) {
+            return "all its nodes were taken out".into();
         }
         tokio::time::sleep(GLANCE * 20).await;
     }

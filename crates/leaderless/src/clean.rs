@@ -6,7 +6,7 @@
 //! - **Gaps** in the clock are closed, up to what every replica had settled by then. A dot that is missing here was
 //!   never acknowledged: a crash came first, or too few replicas had it in time. From now on it counts as seen, and
 //!   it cannot turn up any more (`fence`). So a clock keeps one range for each replica, however often
-//!   replicas crash.
+//!   replicas crash. One that is gone for good has settled all its dots: else what had seen its gaps would never go.
 //!
 //! Values that have **expired** go after any sweep: their dots go on standing, so no other owner need know.
 

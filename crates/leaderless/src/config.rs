@@ -19,6 +19,8 @@ pub struct Config {
     pub replaced: Option<NodeId>,
     /// The others. They coordinate, and keep hints for owners that are not there.
     pub others: NodeSet,
+    /// See [`crate::Members::next`].
+    pub next: u64,
     /// This replica will be gone soon: it takes no more hints.
     pub leaves: bool,
     /// See [`crate::Members::gives`].
@@ -72,6 +74,7 @@ impl Config {
             learner: None,
             replaced: None,
             others,
+            next: 0,
             leaves: false,
             gives: false,
             sloppy: true,
@@ -97,8 +100,8 @@ impl Config {
     /// The same among other members.
     #[must_use]
     pub fn among(self, members: Members) -> Config {
-        let Members { epoch, owners, learner, replaced, others, leaves, gives } = members;
-        Config { epoch, owners, learner, replaced, others, leaves, gives, ..self }
+        let Members { epoch, owners, learner, replaced, others, next, leaves, gives } = members;
+        Config { epoch, owners, learner, replaced, others, next, leaves, gives, ..self }
     }
 
     /// How long so many bytes take that were fetched, at the rate that is allowed.
@@ -115,6 +118,12 @@ impl Config {
     /// Whether a replica is an owner, or will be one.
     pub(crate) fn keeps(&self, id: NodeId) -> bool {
         self.owners.contains(id) || self.learner == Some(id)
+    }
+
+    /// Whether it was a replica and will never be heard again. One that is not known yet is not.
+    pub(crate) fn is_gone(&self, id: NodeId) -> bool {
+        let was = id.0 < self.next || self.planted.is(Mutant::CloseOfNewcomer);
+        was && id != crate::slice::IMPORTER && !self.keeps(id) && !self.others.contains(id)
     }
 
     /// Whether it counts towards W. One that was asked may be neither an owner nor the learner by now.

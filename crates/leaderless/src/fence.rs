@@ -6,11 +6,15 @@
 //! or is fetched by that very sweep; unless it owns keys and the sweeper does not know, so the two compare members.
 
 use crate::step::Handled;
+use crate::table::Place;
 use crate::{Ignored, Known, Leaderless};
-use clock::Dots;
+use clock::{Dot, Dots};
 use core::hash::Hasher;
-use protocol::{Digest, Effects, NodeId};
+use protocol::{Digest, Effects, Mutant, NodeId};
 use wire::wire_struct;
+
+/// No counter gets so far: a replica that is gone has settled all up to here.
+pub(crate) const LAST_DOT: u64 = 1 << 62;
 
 /// What a sweep that may close gaps asks of everybody.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +64,16 @@ impl Leaderless {
             self.write_clock(out);
         }
         fence.members == self.members_digest()
+    }
+
+    /// Whether a read repair brings a write of a replica that is gone and fenced off. It may have been read there, and
+    /// be on no disk that a sweep asks. If it is on one, anti-entropy brings it.
+    pub(crate) fn is_orphan(&self, place: &Place, repair: &Known) -> bool {
+        let stands =
+            |dot| self.table.held(place).is_some_and(|it| it.known.standing.contains_key(dot));
+        let is_gone = |dot: &&Dot| self.fenced.contains(Dot { count: LAST_DOT, ..**dot });
+        !repair.standing.keys().filter(is_gone).all(stands)
+            && !self.config.planted.is(Mutant::RepairFromGone)
     }
 
     /// Refuses a write that comes too late from its coordinator, whose newest dot in it is its own.

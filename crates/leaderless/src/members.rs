@@ -24,9 +24,9 @@ use stdx::Litter;
 impl Leaderless {
     /// Who is there, as far as is known here.
     pub fn members(&self) -> Members {
-        let Config { epoch, learner, replaced, leaves, gives, .. } = self.config;
+        let Config { epoch, learner, replaced, next, leaves, gives, .. } = self.config;
         let (owners, others) = (self.config.owners.clone(), self.config.others.clone());
-        Members { epoch, owners, learner, replaced, others, leaves, gives }
+        Members { epoch, owners, learner, replaced, others, next, leaves, gives }
     }
 
     /// Whether this replica has taken over all that `owner` knew, since it is a learner.

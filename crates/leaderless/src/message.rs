@@ -362,6 +362,8 @@ pub struct Members {
     pub replaced: Option<NodeId>,
     /// The others. They coordinate, and keep hints.
     pub others: NodeSet,
+    /// Ids below this one were given out: who has one and is not named here is gone for good.
+    pub next: u64,
     /// This replica will be gone soon: it takes no more hints.
     pub leaves: bool,
     /// Keys are being copied to another partition, which must hear of deletions: no tombstone is buried.

@@ -9,6 +9,7 @@
 //! before this one has heard of either. So answers name their *incarnation*, and a sweep hears one of each replica.
 
 use crate::compare::Comparison;
+use crate::fence::LAST_DOT;
 use crate::state::Timer;
 use crate::step::Handled;
 use crate::{Ignored, Leaderless, Message};
@@ -254,6 +255,14 @@ impl Leaderless {
         self.next_owner(now, out);
     }
 
+    /// Replicas whose dots are in the clock, and who can no longer say what they have settled: it is all. Only fences
+    /// show that the others have stopped hearing them, too.
+    fn gone(&self) -> impl Iterator<Item = NodeId> {
+        let closes = self.fences && !self.config.planted.is(Mutant::LeaveGapsOfGone);
+        let all = self.table.clock.all().ranges().map(|(id, ..)| id);
+        all.filter(move |id| closes && self.config.is_gone(*id))
+    }
+
     fn end_sweep(&mut self, now: Now, out: &mut Effects<Leaderless>) {
         assert!(self.sweep.waiting.is_empty(), "somebody has yet to answer");
         let found = self.sweep.found.take();
@@ -261,6 +270,7 @@ impl Leaderless {
         if let Some(mut found) = found {
             let outlook = self.outlook();
             found.hear(self.config.id, outlook, Some(self.table.clock.all()));
+            found.settled.extend(self.gone().map(|id| (id, LAST_DOT)));
             let before = self.sweep.last.replace(found);
             if let Some(before) = before {
                 self.clean(now, before, out);

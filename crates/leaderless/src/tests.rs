@@ -6,6 +6,7 @@ mod explosion;
 mod far;
 #[path = "../../sim/tests/shared/golden.rs"]
 mod golden;
+mod gone;
 mod hinted;
 mod hot_hints;
 mod joint;

@@ -247,6 +247,7 @@ impl Leaderless {
         out: &mut Effects<Leaderless>,
     ) {
         match owed {
+            None if ticket == 0 && self.is_orphan(place, known) => return,
             // It may be gone without another word, also if an old catalog has it for a learner.
             Some(_) if self.config.leaves && !self.config.owners.contains(self.config.id) => return,
             Some(owner) if !self.config.owns() => {

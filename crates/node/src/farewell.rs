@@ -6,11 +6,11 @@
 //! time comes into it.
 //!
 //! Without a farewell goes only who is silent and was given up: by an operator who took it out while it was silent, or
-//! by `replace-after`. Or where no keyspace has such writes.
+//! by `replace-after`, and has not been back since. Or where no keyspace has such writes.
 
-use crate::catalog::{CATALOG_GROUP, NodeChange, Standing};
+use crate::catalog::{CATALOG_GROUP, NodeChange, Registered, Standing};
 use crate::contract::Replication;
-use crate::level::FAREWELLS;
+use crate::level::{FAREWELLS, RETURNS};
 use crate::message::Content;
 use crate::state::Node;
 use leaderless::Leaderless;
@@ -59,6 +59,19 @@ impl Node {
         if is_current || self.config.planted.is(Mutant::BelieveOldFarewell) {
             self.leaders.farewells.insert(from);
         }
+    }
+
+    /// On the catalog's leader: one that was given up and is back, so that it may take writes again. It has shown that
+    /// by acknowledging the entry that gave it up: a detector may still believe in one that has just died.
+    pub(crate) fn next_return(&self) -> Option<NodeChange> {
+        let (group, register) = (&self.groups[&CATALOG_GROUP], self.catalog().register());
+        let is_back = |(node, it): &(NodeId, &Registered)| {
+            matches!(it.standing, Standing::Leaving { awaited: false, .. })
+                && group.raft.matched(*node).is_some_and(|it| it >= group.machine.applied())
+        };
+        let (node, _) = register.iter().find(is_back)?;
+        (self.level >= RETURNS && self.has_lone_writes())
+            .then_some(NodeChange::Await { node, register: register.version() })
     }
 
     /// Whether a keyspace may have acknowledged writes on nodes that the catalog does not name for it.

@@ -61,6 +61,7 @@
 //! | 40 | over quorums, the answers to a sweep name the incarnation of their table |
 //! | 41 | over quorums that meet, replicas number their configurations, and a move goes through a joint one |
 //! | 42 | a node that leaves is struck out by its farewell, or when it was given up |
+//! | 43 | one that was given up and is back is awaited again |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -75,7 +76,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 42;
+pub const LEVEL: u16 = 43;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -262,6 +263,8 @@ pub(crate) const INCARNATIONS: u16 = 40;
 pub(crate) const JOINT_QUORUMS: u16 = 41;
 /// And farewells of nodes that leave.
 pub(crate) const FAREWELLS: u16 = 42;
+/// And word that one who was given up is back.
+pub(crate) const RETURNS: u16 = 43;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.

@@ -276,7 +276,8 @@ impl Node {
         if self.gateway.ops.values().any(|op| op.owner == Owner::Steward) {
             return;
         }
-        if let Some(change) = self.next_change(now).or_else(|| self.give_up_lost(now)) {
+        let change = self.next_return().map(Change::Nodes).or_else(|| self.next_change(now));
+        if let Some(change) = change.or_else(|| self.give_up_lost(now)) {
             let request = (Owner::Steward, true, Operation::Catalog(Box::new(change)));
             self.request(now, CATALOG_GROUP, request, out);
         }

@@ -37,6 +37,12 @@ impl Raft {
         leader.followers.get(&id).is_some_and(|progress| self.caught_up(progress, now))
     }
 
+    /// At a leader: up to which index the log of a member is known to be its own (`matchIndex`, figure 2).
+    pub fn matched(&self, id: NodeId) -> Option<u64> {
+        let follower = self.leads()?.followers.get(&id).map(|it| it.matched);
+        follower.or((id == self.config.id).then(|| self.last_index()))
+    }
+
     /// At a leader: where the shortest log ends of the learners that answer, take entries, and have not caught up.
     pub fn last_learner(&self, now: Instant) -> Option<u64> {
         let followers = &self.leads()?.followers;

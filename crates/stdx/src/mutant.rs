@@ -259,6 +259,10 @@ pub enum Mutant {
     SkipJoint,
     /// node: a learner over quorums reports what is not on its disk yet.
     ReportBeforeSync,
+    /// node: it does so before it would know after a start that it learns.
+    ReportBeforeSnapshot,
+    /// node: a declaration passes over a keyspace that is being dropped, and may not be closed yet.
+    DeclareBesideDrop,
     /// node: one that leaves says that it holds nothing while it is an owner over quorums.
     FreeWhileOwner,
     /// node: one that leaves is struck out as soon as it is silent, though nobody has given it up.
@@ -275,6 +279,12 @@ pub enum Mutant {
     FixedPatience,
     /// leaderless: a sweep counts as whole although somebody still holds hints.
     CloseDespiteHints,
+    /// leaderless: gaps in the dots of a replica that is gone stay for ever.
+    LeaveGapsOfGone,
+    /// leaderless: a replica that is not known yet is taken for one that is gone.
+    CloseOfNewcomer,
+    /// leaderless: a late read repair brings a write whose gap was closed when its replica went.
+    RepairFromGone,
     /// leaderless: a tombstone is dropped although not all owners have seen it.
     BuryEarly,
     /// leaderless: an owner deletes what it knows, and asks nobody.

@@ -8,10 +8,12 @@
 //! | `books` | what was written there, and what a read may show after it |
 //! | `registers` | one value for each key: is what the clients saw linearizable? |
 //! | `cuts` | either, while partitions are split, merged and given names |
+//! | `departures` | any of these, while nodes are taken out |
 
 mod books;
 mod cluster;
 mod cuts;
+mod departures;
 mod registers;
 #[cfg(test)]
 mod tests;
@@ -40,6 +42,7 @@ pub const REQUIRED: &[&str] = &[
     "tombstones",
     "hints",
     "handovers",
+    "nodes struck out",
     "backlogs",
 ];
 
@@ -82,16 +85,35 @@ pub enum Kind {
     CutVersions,
     /// `registers`, with `cuts`.
     CutRegisters,
+    /// `versions`, with `departures`; with `cuts` too, by the seed.
+    LeftVersions,
+    /// `registers`, with `departures`; with `cuts` too, by the seed.
+    LeftRegisters,
+}
+
+/// What goes on beside the clients.
+#[derive(Clone, Copy, Default)]
+struct Ordeal {
+    faults: bool,
+    cuts: bool,
+    departures: bool,
+}
+
+fn is_cut(seed: u64) -> bool {
+    seed / 64 % 2 == 1
 }
 
 impl Kind {
-    /// Three of four seeds are of versions, where more can go wrong. Of each 128 the last 64 are cut.
+    /// Three of four seeds are of versions, where more can go wrong. Of each 128 the last 64 are cut; in the last 128
+    /// of each 256 nodes leave.
     pub fn of(seed: u64) -> Kind {
-        match (seed % 4, seed / 64 % 2) {
-            (3, 0) => Kind::Registers,
-            (3, _) => Kind::CutRegisters,
-            (_, 0) => Kind::Versions,
-            _ => Kind::CutVersions,
+        match (seed % 4, is_cut(seed), seed / 128 % 2 == 1) {
+            (3, _, true) => Kind::LeftRegisters,
+            (3, true, _) => Kind::CutRegisters,
+            (3, ..) => Kind::Registers,
+            (_, _, true) => Kind::LeftVersions,
+            (_, true, _) => Kind::CutVersions,
+            _ => Kind::Versions,
         }
     }
 }
@@ -103,14 +125,16 @@ pub fn run(seed: u64, faults: bool, planted: Planted) -> Result<Counts, String> 
 
 /// As [`run`], of one kind.
 pub fn run_as(kind: Kind, seed: u64, faults: bool, planted: Planted) -> Result<Counts, String> {
+    let departures = matches!(kind, Kind::LeftVersions | Kind::LeftRegisters);
+    let cuts = matches!(kind, Kind::CutVersions | Kind::CutRegisters) || departures && is_cut(seed);
+    let ordeal = Ordeal { faults, cuts, departures };
     let work = || match kind {
-        Kind::Versions => versions(seed, (faults, false), planted),
-        Kind::CutVersions => versions(seed, (faults, true), planted),
-        Kind::CutRegisters => {
+        Kind::Versions | Kind::CutVersions | Kind::LeftVersions => versions(seed, ordeal, planted),
+        _ if cuts => {
             let create = format!("{REGISTERS} {}", cuts::scheme(seed));
-            registers::judged(seed, (faults, true), &create, planted)
+            registers::judged(seed, ordeal, &create, planted)
         }
-        Kind::Registers => registers(seed, faults, REGISTERS, planted),
+        _ => registers::judged(seed, ordeal, REGISTERS, planted),
     };
     let caught = catching(|| catch_unwind(AssertUnwindSafe(work)));
     caught.unwrap_or_else(|panic| Err(format!("an invariant failed: {}", words(&*panic))))

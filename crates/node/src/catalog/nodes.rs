@@ -3,18 +3,17 @@
 //! A number is given out once. So a node that is not named here was struck out if its number is below the next one, and
 //! is newer than this register if not ([`Nodes::is_gone`]).
 
+mod electorate;
+
 use super::{Catalog, Changed};
 use crate::api::Address;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use stdx::{NodeId, NodeSet};
+use stdx::NodeId;
 use wire::{absent, wire_enum, wire_struct};
 
-/// So many replicas of the catalog vote, if there are nodes for it: two may fail. More would only make each change of
-/// the catalog wait for more disks.
-const VOTERS: usize = 5;
 /// The catalog's leader speaks to every node, and its work grows faster than their number (docs/nodes.md).
 const MAX_NODES: usize = 256;
 
@@ -61,7 +60,7 @@ pub enum Standing {
     Leaving {
         /// Who should get it, if that can be.
         heir: Option<NodeId>,
-        /// It was not silent when it was taken out, so nobody has given up what only it may hold (`farewell`).
+        /// It was not silent when it was taken out, or is back: nobody has given up what only it holds (`farewell`).
         awaited: bool,
     },
 }
@@ -112,6 +111,13 @@ pub enum NodeChange {
         /// Its number.
         node: NodeId,
     },
+    /// One that leaves and was given up is back: it is awaited from now on.
+    Await {
+        /// Its number.
+        node: NodeId,
+        /// The version of the register under which it was heard.
+        register: u64,
+    },
     /// It holds nothing any more: its number never comes back.
     Strike {
         /// Its number.
@@ -161,6 +167,7 @@ wire_enum!(NodeChange, version 1 {
     7 => Arrive { node, disk, address, zone },
     8 => Weigh { node, weight },
     9 => Balanced { epoch },
+    12 => Await { node, register },
 });
 
 impl Nodes {
@@ -251,43 +258,6 @@ impl Nodes {
         self.iter().filter(|(_, registered)| registered.standing == Standing::Member)
     }
 
-    /// Who should vote in the catalog's group, now that `voters` do and only those who are `able` could begin to.
-    /// An odd number, [`VOTERS`] at most; zones without a voter come first, then those who vote. Never fewer than there
-    /// are, as long as there are nodes for it: it rather waits for one that is able.
-    pub fn electorate(&self, voters: &NodeSet, able: impl Fn(NodeId) -> bool) -> NodeSet {
-        let odd = |count: usize| count - usize::from(count.is_multiple_of(2) && count > 0);
-        let seats = odd(self.members().count().min(VOTERS));
-        let staying: Vec<NodeId> =
-            self.members().map(|(node, _)| node).filter(|node| voters.contains(*node)).collect();
-        if staying.len() == voters.len() && staying.len() >= seats {
-            return self.separated(voters, able).unwrap_or_else(|| voters.clone());
-        }
-        let mut zones: BTreeSet<&str> = staying.iter().map(|node| &*self.all[node].zone).collect();
-        let free: Vec<_> = self.members().filter(|(node, _)| !voters.contains(*node)).collect();
-        let mut free: Vec<_> = free.into_iter().filter(|(node, _)| able(*node)).collect();
-        let mut next = staying;
-        next.sort_by_key(|node| !able(*node)); // If some must go, those who are silent.
-        while next.len() < seats && !free.is_empty() {
-            let at = free.iter().position(|(_, it)| !zones.contains(&*it.zone)).unwrap_or(0);
-            let (node, registered) = free.remove(at);
-            zones.insert(&registered.zone);
-            next.push(node);
-        }
-        next.truncate(seats.min(odd(next.len())));
-        let fewest = voters.len().min(seats);
-        if next.len() < fewest { voters.clone() } else { next.into_iter().collect() }
-    }
-
-    /// One of two voters in a zone gives its seat to a node in a zone that has none, if there are such.
-    fn separated(&self, voters: &NodeSet, able: impl Fn(NodeId) -> bool) -> Option<NodeSet> {
-        let seats = |zone: &str| voters.iter().filter(|node| self.all[node].zone == zone).count();
-        let zoned = || self.members().filter(|(_, it)| !it.zone.is_empty());
-        let (comes, _) = zoned().find(|(node, it)| seats(&it.zone) == 0 && able(*node))?;
-        let twice = zoned().filter(|(node, it)| voters.contains(*node) && seats(&it.zone) > 1);
-        let (goes, _) = twice.max_by_key(|(node, it)| (seats(&it.zone), !able(*node)))?;
-        Some(voters.iter().filter(|node| *node != goes).chain([comes]).collect())
-    }
-
     /// Whether it asks for no moves.
     pub(crate) fn is_restful(&self) -> bool {
         self.leaving().next().is_none() && !self.is_balancing()
@@ -366,6 +336,15 @@ impl Nodes {
         Changed::Decided
     }
 
+    fn awaits(&mut self, node: NodeId) -> Changed {
+        match self.get(node).map(|it| it.standing) {
+            Some(Standing::Leaving { heir, .. }) => {
+                self.set(node, Standing::Leaving { heir, awaited: true })
+            }
+            _ => Changed::Decided,
+        }
+    }
+
     /// No number is above the next, and no disk is two nodes.
     fn check(&self) {
         assert!(self.all.keys().all(|node| node.0 < self.next), "a number never given out");
@@ -407,7 +386,13 @@ impl Catalog {
                 }
                 _ => Changed::Refused(format!("node {node} is not about to leave")),
             },
-            NodeChange::Strike { register: Some(it), .. } if it != before => Changed::Decided,
+            NodeChange::Await { register, .. }
+            | NodeChange::Strike { register: Some(register), .. }
+                if register != before =>
+            {
+                Changed::Decided
+            }
+            NodeChange::Await { node, .. } => self.register.awaits(node),
             NodeChange::Strike { node, .. } => self.strike(node),
             NodeChange::Balance { wanted } => self.register.balance(wanted),
             NodeChange::Balanced { epoch } if epoch == self.epoch => self.register.balance(false),

@@ -27,7 +27,7 @@ use crate::quorum::is_leaderless;
 use crate::state::Node;
 use alloc::collections::{BTreeMap, VecDeque};
 use protocol::Effects;
-use stdx::{NodeId, Now};
+use stdx::{Mutant, NodeId, Now, Planted};
 use wire::resp::Reply;
 
 /// So many groups of a keyspace are visited at once.
@@ -70,7 +70,7 @@ enum Step {
 
 impl Declaration {
     /// What is to be done for a keyspace that does not serve, unless it must wait.
-    fn of(catalog: &Catalog, keyspace: &Keyspace) -> Option<Declaration> {
+    fn of(catalog: &Catalog, keyspace: &Keyspace, planted: Planted) -> Option<Declaration> {
         // Over quorums there is no log to close, and no key with the prefix of another (`route`).
         let is_led = |it: &Keyspace| !is_leaderless(it.contract.replication);
         let visit = |group, it: &Keyspace, step| Visit { group, keyspace: it.name.clone(), step };
@@ -78,7 +78,8 @@ impl Declaration {
             let all = catalog.partitions().filter(|(it, _)| is_led(it) && wanted(it));
             all.map(|(it, partition)| visit(partition.group, it, step)).collect()
         };
-        let is_drop = catalog.is_dropping(&keyspace.name);
+        let stays = |it: &Keyspace| !catalog.is_dropping(&it.name);
+        let is_drop = !stays(keyspace);
         let ahead = if is_drop {
             groups_of(Step::Close, &|it| it.name == keyspace.name)
         } else if keyspace.name == "default" {
@@ -86,8 +87,12 @@ impl Declaration {
             others.map(|it| visit(catalog.default_group(), it, Step::Tell)).collect()
         } else if catalog.hides_keys() {
             return None; // Keys that change hands could be counted nowhere.
+        } else if catalog.iter().any(|it| catalog.is_fenced(it) && !stays(it))
+            && !planted.is(Mutant::DeclareBesideDrop)
+        {
+            return None; // Until it is closed it may serve them, to nodes that have heard of neither.
         } else {
-            groups_of(Step::Fence, &|it| catalog.is_fenced(it))
+            groups_of(Step::Fence, &|it| catalog.is_fenced(it) && stays(it))
         };
         Some(Declaration {
             epoch: keyspace.epoch,
@@ -125,17 +130,17 @@ impl Declaration {
 }
 
 impl Catalog {
-    /// Whether a declaration must fence a keyspace, and count in it.
+    /// Whether a declaration must fence a keyspace and count in it, or else wait until it is dropped.
     fn is_fenced(&self, it: &Keyspace) -> bool {
-        let stays = self.has_replicas(it) && !self.is_dropping(&it.name);
-        stays && !is_leaderless(it.contract.replication) && !self.is_pure(&it.name)
+        self.has_replicas(it) && !is_leaderless(it.contract.replication) && !self.is_pure(&it.name)
     }
 
     /// A partition for which the declaration of a new name would wait. Keys with its prefix would wait as long in
-    /// `default`, which is sound; if that is not, there is nothing to spare them.
-    pub(super) fn stands_in_the_way(&self, name: &str, silent: &[NodeId]) -> Option<&str> {
-        let mut others =
-            self.partitions().filter(|(it, _)| it.name != "default" && self.is_fenced(it));
+    /// `default`, which is sound; if that is not, there is nothing to spare them, and it is named only when
+    /// its drop waits for nodes.
+    pub(crate) fn stands_in_the_way(&self, name: &str, silent: &[NodeId]) -> Option<&str> {
+        let is_named = |it: &Keyspace| it.name != "default" || self.awaits_nodes(it);
+        let mut others = self.partitions().filter(|(it, _)| is_named(it) && self.is_fenced(it));
         let lost = others.find(|(_, it)| it.may_need(silent)).filter(|_| self.get(name).is_none());
         lost.map(|(_, it)| it.name.as_str())
     }
@@ -166,7 +171,9 @@ impl Node {
         for (name, _) in pending {
             let catalog = self.catalog();
             let new = catalog.get(&name).filter(|_| !self.gateway.declarations.contains_key(&name));
-            let Some(declaration) = new.and_then(|it| Declaration::of(catalog, it)) else {
+            let Some(declaration) =
+                new.and_then(|it| Declaration::of(catalog, it, self.config.planted))
+            else {
                 continue;
             };
             self.gateway.declarations.insert(name.clone(), declaration);

@@ -127,6 +127,7 @@ pub(crate) struct Quorums {
     handing: BTreeMap<String, handover::Handing>,
     /// What the catalog said last of where keys have gone, and since which index.
     cuts: Option<(Vec<u64>, u64)>,
+    announced: owners::Announced,
     effects: Scratches,
     /// The oldest record that each of them needs.
     pins: BTreeSet<(Position, GroupId)>,

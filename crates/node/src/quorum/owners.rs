@@ -22,7 +22,7 @@ use alloc::string::String;
 use leaderless::{Leaderless, Members, Request};
 use protocol::quorum::majority;
 use protocol::{Effects, Input};
-use stdx::{Mutant, NodeId, Now};
+use stdx::{Mutant, NodeId, Now, Position};
 
 /// The configurations of a move, in their order.
 #[derive(Clone, Copy)]
@@ -37,6 +37,16 @@ impl Phase {
     fn epoch(self, of: &Move) -> u64 {
         of.epoch * 3 + self as u64
     }
+}
+
+/// The newest move that this node was about to report.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Announced {
+    epoch: u64,
+    /// The catalog had it at this index.
+    index: u64,
+    /// A snapshot with that stands in the log before this position.
+    saved: Option<Position>,
 }
 
 /// Whether a contract rests on any two of its quorums having a replica in common.
@@ -67,7 +77,8 @@ impl Node {
             nodes.filter(|node| !owners.contains(*node) && learner != Some(*node)).collect();
         let way = self.catalog().served_by(info.group).and_then(|(it, _)| it.reshard.as_ref());
         let gives = way.is_some_and(|way| way.from == info.group);
-        Members { epoch, owners, learner, replaced: None, others, leaves: self.is_leaving(), gives }
+        let (next, leaves) = (self.cluster.nodes.next(), self.is_leaving());
+        Members { epoch, owners, learner, replaced: None, others, next, leaves, gives }
     }
 
     /// The catalog has moved: replicas learn of other owners, and of nodes that have come or gone.
@@ -171,6 +182,10 @@ impl Node {
     ) {
         let members = self.quorums.members[&id].core.versions().expect("it learns").members();
         let (joint, skips) = (Phase::Joint.epoch(it), self.config.planted.is(Mutant::SkipJoint));
+        let hurries = self.config.planted.is(Mutant::ReportBeforeSnapshot);
+        if members.epoch == 0 && !hurries && !self.save_move(it, out) {
+            return;
+        }
         if members.epoch == 0 || members.epoch == joint || skips {
             self.report_owners(now, id, (name, it.epoch), out);
         } else if members.epoch == Phase::Learning.epoch(it) {
@@ -179,6 +194,21 @@ impl Node {
             let request = Request::Members(Members { epoch: joint, replaced, ..members });
             self.drive_quorum(now, id, Word::Versions(Input::Request(request)), out);
         }
+    }
+
+    /// Whether a snapshot of the catalog on the disk has this move; else one is begun. Where configurations have no
+    /// numbers nothing else says that this node learns: after a start it would pass for a former owner and forget its
+    /// keys, while its report makes it an owner.
+    fn save_move(&mut self, it: &Move, out: &mut Effects<Node>) -> bool {
+        let (group, newest) = (&self.groups[&CATALOG_GROUP], &mut self.quorums.announced);
+        if newest.epoch < it.epoch {
+            *newest = Announced { epoch: it.epoch, index: group.machine.applied(), saved: None };
+        }
+        if group.raft.mark().index < newest.index {
+            self.snapshot_now(CATALOG_GROUP, out);
+            return false;
+        }
+        *newest.saved.get_or_insert(out.reached()) <= out.durable()
     }
 
     /// Tells the catalog that the owners after a move may take over.

@@ -31,8 +31,13 @@ impl Node {
             return Err(data::misused(spec, &command));
         }
         self.permit(now, id, spec, &command)?;
+        // On a newcomer the replica may be yet to come: the request waits for it, as any other.
+        let is_served = |group| {
+            let named = self.catalog().served_by(group);
+            named.is_some_and(|(it, _)| super::is_leaderless(it.contract.replication))
+        };
         match self.route_within_space(&self.gateway.conns[&id].keyspace, spec, &command) {
-            Route::One(group) if self.quorums.holds(group) => {
+            Route::One(group) if is_served(group) => {
                 let write = matches!(spec.run, Run::Write(_));
                 let operation = Operation::Batch(vec![Item::Command(args.clone())]);
                 self.wait(now, id, What::Relay { write }, vec![args]);
@@ -40,7 +45,7 @@ impl Node {
                 Ok(())
             }
             // Each part of it with the same words before it.
-            Route::Many(groups, merge) if groups.iter().all(|(it, _)| self.quorums.holds(*it)) => {
+            Route::Many(groups, merge) if groups.iter().all(|(it, _)| is_served(*it)) => {
                 may_split(&args, at)?;
                 let write = matches!(spec.run, Run::Write(_));
                 let share = |(group, keys): (GroupId, Vec<usize>)| {

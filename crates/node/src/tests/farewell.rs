@@ -106,6 +106,56 @@ fn one_that_never_comes_back_is_given_up_by_a_second_order_or_by_time() {
 }
 
 #[test]
+fn an_owner_that_was_given_up_and_is_back_is_awaited_again() {
+    let mut cluster = with_cart(Planted::NONE, None);
+    cluster
+        .does("KEYSPACE CREATE wide CONSISTENCY eventual REPLICATION quorum N=5 R=1 W=1 PARTIAL");
+    let owns = |cluster: &Cluster, n| {
+        let wide = cluster.core(0).catalog().get("wide").expect("declared");
+        wide.partitions[0].replica_on(id(n)).is_some()
+    };
+    let target = (0..6).find(|n| !owns(&cluster, *n)).expect("one of six");
+    let leaver = [STAND_IN, 5].into_iter().find(|n| *n != target).expect("two");
+    cluster.delays[target] = 60_000; // The move takes its time.
+    cluster.crash(leaver);
+    cluster.pass(10_000);
+    let asked = (0..3).find(|n| *n != target).expect("three");
+    assert_eq!(cluster.says_at(asked, &format!("NODE DECOMMISSION {}", id(leaver))), "+OK");
+    assert!(cluster.says_at(asked, "NODE LIST").contains("lost"));
+    cluster.start(leaver);
+    cluster.pass(10_000);
+    cluster.crash(leaver);
+    cluster.pass(10_000);
+    assert!(cluster.says_at(asked, "NODE LIST").contains("awaited"));
+}
+
+/// Else it would forget its keys, as one that was an owner does, while its report makes it one.
+#[test]
+fn a_learner_that_has_reported_is_one_after_a_start() {
+    let learner = |planted| {
+        let mut cluster = with_cart(planted, None);
+        // A large catalog is seldom saved of its own accord.
+        let code = "#!lua name=l\nredis.register_function('f', function() end)\n--";
+        let code = format!("{code}{}", "x".repeat(600_000));
+        cluster.call(0, &["FUNCTION", "LOAD", &code].map(str::as_bytes).into_iter().collect());
+        cluster.pass(15_000);
+        cluster.does(&format!("KEYSPACE MOVE cart TO {}", id(STAND_IN)));
+        let has_reported = (0..10_000).any(|_| {
+            cluster.pass(1);
+            cluster.core(STAND_IN).gateway.ops.values().any(|op| matches!(op.owner, Owner::Move(_)))
+        });
+        assert!(has_reported);
+        cluster.crash(STAND_IN);
+        cluster.start(STAND_IN);
+        versions(&cluster, STAND_IN).members().learner
+    };
+    assert_eq!(
+        with_and_without(Mutant::ReportBeforeSnapshot).map(learner),
+        [Some(id(STAND_IN)), None]
+    );
+}
+
+#[test]
 fn without_keyspaces_over_quorums_nobody_waits_for_one_that_falls_silent() {
     let mut cluster = cluster(&[""; 6], |it| Config { rebalance: false, ..it });
     decommission(&mut cluster, "");

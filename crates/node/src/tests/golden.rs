@@ -278,6 +278,7 @@ fn nodes() -> Vec<(&'static str, Operation)> {
         ("stay", NodeChange::Stay { node: NodeId(2) }),
         ("strike", NodeChange::Strike { node: NodeId(2), register: None }),
         ("leave awaited", NodeChange::Leave { node: NodeId(2), heir: None, awaited: true }),
+        ("await", NodeChange::Await { node: NodeId(2), register: 7 }),
         ("strike at", NodeChange::Strike { node: NodeId(2), register: Some(7) }),
         (
             "arrive",

@@ -335,7 +335,11 @@ fn a_lost_target_can_go_while_its_move_takes_up_all_nodes() {
 
 /// With `q` on the last three: the catalog and `default` can do without them.
 fn with_keyspace_aside() -> Cluster {
-    let mut cluster = cluster(&[""; NODES], |it| Config { rebalance: false, ..it });
+    aside(Planted::NONE)
+}
+
+fn aside(planted: Planted) -> Cluster {
+    let mut cluster = cluster(&[""; NODES], move |it| Config { rebalance: false, planted, ..it });
     for line in ["KEYSPACE CREATE q", "SET q:a old", "KEYSPACE MOVE q TO 5,6,7"] {
         cluster.does(line);
         cluster.comes_to_rest();
@@ -398,6 +402,32 @@ fn a_declaration_that_would_wait_for_a_lost_keyspace_locks_no_keys_of_default() 
     assert_eq!(cluster.says("SELECT 0"), "+OK");
     cluster.does("KEYSPACE DROP q WITHOUT 6,7");
     cluster.does("KEYSPACE CREATE other");
+}
+
+#[test]
+fn a_declaration_does_not_pass_over_a_keyspace_that_is_dropped_and_not_closed() {
+    let declared = |planted| {
+        let mut cluster = aside(planted);
+        ["SELECT q", "SET foo:1 strays", "SELECT 0"].into_iter().for_each(|it| cluster.does(it));
+        cluster.pass(1_000);
+        cluster.sides = vec![(1..=5).map(NodeId).collect(), (6..=7).map(NodeId).collect()];
+        // Before anybody is known to be silent, so that nothing is refused.
+        cluster.ask(1, "KEYSPACE DROP q");
+        cluster.pass(100);
+        assert!(cluster.core(0).catalog().is_dropping("q"));
+        cluster.ask(2, "KEYSPACE CREATE x");
+        cluster.pass(10_000);
+        let is_acknowledged = cluster.says("SET x:a 1") == "+OK";
+        assert!(cluster.says("KEYSPACE CREATE y").contains("keyspace q may have keys"));
+        assert_eq!(cluster.says_at(6, "SELECT q"), "+OK");
+        assert_eq!(cluster.says_at(6, "GET x:a"), "$-1");
+        cluster.sides.clear();
+        cluster.pass(10_000);
+        assert!(cluster.core(0).catalog().get("x").is_some_and(|it| it.active));
+        is_acknowledged
+    };
+    assert!(!declared(Planted::NONE));
+    assert!(declared(Planted::one(stdx::Mutant::DeclareBesideDrop)), "and is not read at node 7");
 }
 
 #[test]

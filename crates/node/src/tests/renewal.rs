@@ -114,6 +114,7 @@ fn a_renewal_happens_once_and_only_with_nodes_for_it() {
     }
     assert_eq!(few.nodes().len(), 2);
     assert!(ignores(&few, first.clone()), "N=3");
+    assert_eq!([&few, &catalog].map(|it| it.stands_in_the_way("x", &[])), [Some("default"), None]);
     catalog.change(first.clone());
     catalog.check();
     assert_eq!(nodes_of(&catalog, "default"), [1, 4, 5].into(), "whatever the leader has heard");

@@ -18,17 +18,19 @@ impl<P: Served> Turns<P> {
     /// Turns until `stop`, then hands over, drains and ends the log. One that is dismissed has nobody to hear it.
     pub(crate) async fn run(mut self, mut stop: mpsc::Receiver<Company>, config: &node::Config) {
         let shard = Rc::clone(&self.shard);
-        let end = async {
-            tokio::select! {
-                company = stop.recv() => Some(company),
-                () = shard.dismissed.notified() => None,
-            }
+        let stopped = async {
+            let company = self.until(stop.recv()).await;
+            drop(stop);
+            self.step_down(company, config).await;
         };
-        let end = self.until(end).await;
-        drop(stop);
-        match end {
-            Some(company) => self.step_down(company, config).await,
-            None => self.progress.dismissed(),
+        let is_dismissed = tokio::select! {
+            biased;
+            () = shard.dismissed.notified() => true,
+            () = stopped => false,
+        };
+        // Or in the last round.
+        if is_dismissed || std::pin::pin!(shard.dismissed.notified()).enable() {
+            self.progress.dismissed();
         }
         self.log.join();
         self.tables.join();

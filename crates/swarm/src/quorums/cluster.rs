@@ -1,7 +1,8 @@
 //! Five whole nodes, and one client at each. A sixth may join them.
 
 use node::{
-    Address, Config, ConnId, Invitation, Letter, Newcomer, Node, Output, Request, TablesConfig,
+    Address, CATALOG_GROUP, Catalog, Config, ConnId, Invitation, Keyspace, Letter, Newcomer, Node,
+    OpenError, Output, Request, TablesConfig,
 };
 use sim::{Boot, BootFailed, Booted, Event, Fault, Start, World, WorldConfig};
 use std::collections::{BTreeMap, VecDeque};
@@ -112,11 +113,30 @@ pub fn assert_no_alarm(event: &Event<Node>) {
         | Event::Down { node, why: sim::Why::BootFailed(why) } => {
             assert!(why == crate::boot::AWAITED, "node {node} is down for good: {why}");
         }
+        Event::Output { node, output: Output::Dismissed } => panic!("node {node} is dismissed"),
         Event::Output { node, output: Output::Event(told) } => {
             assert!(!is_alarm(told), "node {node}: {told:?}");
         }
         _ => {}
     }
+}
+
+/// Who ends, or does not start, because it was struck out.
+fn dismissed(event: &Event<Node>) -> Option<NodeId> {
+    match event {
+        Event::Output { node, output: Output::Dismissed } => Some(*node),
+        Event::Down { node, why: sim::Why::BootFailed(why) } => {
+            (*why == OpenError::Dismissed.to_string()).then_some(*node)
+        }
+        _ => None,
+    }
+}
+
+/// Who is not heard, because it was struck out.
+fn refused(event: &Event<Node>) -> Option<NodeId> {
+    let Event::Output { output: Output::Event(told), .. } = event else { return None };
+    let node::Event::PeerRefused { peer, reason } = told else { return None };
+    reason.contains("struck out").then_some(*peer)
 }
 
 /// An answer to what `W` says.
@@ -156,6 +176,8 @@ pub struct Cluster<W> {
     knocked: bool,
     /// Where the newcomer has asked to be let in.
     door: Option<(NodeId, ConnId)>,
+    /// Founders that may be taken out, and end then.
+    pub(super) leavers: NodeSet,
     /// Those that nobody has taken yet.
     pub(super) answers: Vec<Answer<W>>,
 }
@@ -195,6 +217,7 @@ impl<W> Cluster<W> {
             conns: BTreeMap::new(),
             knocked: false,
             door: None,
+            leavers: NodeSet::new(),
             answers: Vec::new(),
         };
         cluster.pass(Duration::from_secs(3));
@@ -221,7 +244,12 @@ impl<W> Cluster<W> {
     }
 
     fn hear(&mut self, event: Event<Node>) {
-        assert_no_alarm(&event);
+        if let Some(node) = dismissed(&event).filter(|node| self.leavers.contains(*node)) {
+            return self.world.crash_stop(node);
+        }
+        if !refused(&event).is_some_and(|node| self.leavers.contains(node)) {
+            assert_no_alarm(&event);
+        }
         let at = self.world.now();
         match event {
             Event::Output { node, output: Output::Reply { conn, bytes, .. } }
@@ -308,8 +336,35 @@ impl<W> Cluster<W> {
     /// the others know: while he stays away no tombstone goes.
     pub(super) fn insist(&mut self) {
         if self.knocked {
-            self.join(NodeId(1));
+            self.join(self.anchor());
         }
+    }
+
+    /// A node to be asked: the newcomer too, where it may have to take over.
+    pub(super) fn anywhere(&mut self) -> NodeId {
+        NodeId(self.prng.range(1, if self.leavers.is_empty() { NODES } else { NEWCOMER.0 }))
+    }
+
+    /// A founder that stays.
+    pub(super) fn anchor(&self) -> NodeId {
+        (1..=NODES).map(NodeId).find(|it| !self.leavers.contains(*it)).expect("most stay")
+    }
+
+    /// The founders that are up.
+    pub(super) fn founders(&self) -> Vec<NodeId> {
+        (1..=NODES).map(NodeId).filter(|it| self.world.is_up(*it)).collect()
+    }
+
+    /// The newest among the nodes that are up.
+    pub(super) fn catalog(&self) -> Option<&Catalog> {
+        let nodes = self.world.ids().filter_map(|id| self.world.core(id));
+        let catalogs = nodes.filter_map(|node| Some(&node.group(CATALOG_GROUP)?.machine));
+        catalogs.max_by_key(|it| it.applied())?.as_catalog()
+    }
+
+    /// As that catalog has it.
+    pub(super) fn keyspace(&self, name: &str) -> Option<&Keyspace> {
+        self.catalog()?.get(name)
     }
 
     fn let_in(&mut self, reply: &[u8]) {

@@ -1,7 +1,7 @@
 //! An operator who splits, merges and places, and faults that leave the time for it: every node has to take part.
 
 use super::cluster::{Cluster, NODES};
-use node::{CATALOG_GROUP, Handover, Keyspace};
+use node::Handover;
 use sim::Fault;
 use std::collections::BTreeSet;
 use stdx::NodeId;
@@ -19,15 +19,6 @@ pub(super) fn scheme(seed: u64) -> &'static str {
         0 => "PARTITIONS 1",
         1 => "PARTITIONS 2 PARTITION BY range AT 2",
         _ => "PARTITIONS 2 PARTITION BY directory",
-    }
-}
-
-impl<W> Cluster<W> {
-    /// As the newest catalog has it among the nodes that are up.
-    pub(super) fn keyspace(&self, name: &str) -> Option<&Keyspace> {
-        let nodes = self.world.ids().filter_map(|id| self.world.core(id));
-        let catalogs = nodes.filter_map(|node| Some(&node.group(CATALOG_GROUP)?.machine));
-        catalogs.max_by_key(|it| it.applied())?.as_catalog()?.get(name)
     }
 }
 

@@ -3,7 +3,8 @@
 
 use super::cluster::{Cluster, NODES};
 use super::cuts::Cutter;
-use super::{Counts, PATIENCE, error, says_something};
+use super::departures::Usher;
+use super::{Counts, Ordeal, PATIENCE, error, says_something};
 use check::Bytes;
 use check::kv::{Command, Kv, KvOp, Reply};
 use check::{Budget, Key, Model, Outcome, Verdict, linearizable};
@@ -72,7 +73,8 @@ fn hear(cluster: &mut Cluster<usize>, history: &mut History) -> Result<(), Strin
 /// Clients of a keyspace `r`, which `create` declares, under the faults of a seed.
 pub fn record(seed: u64, faults: bool, create: &str, planted: Planted) -> History {
     let mut cluster: Cluster<usize> = Cluster::new(seed, faults, create, planted);
-    clients(&mut cluster, (faults, 1), &mut None, &mut None).expect("replies that make sense")
+    clients(&mut cluster, (faults, 1), &mut None, (&mut None, &mut None))
+        .expect("replies that make sense")
 }
 
 /// An operator who has the keys moved, and what came of it.
@@ -114,9 +116,9 @@ fn clients(
     cluster: &mut Cluster<usize>,
     (faults, depth): (bool, u64),
     operator: &mut Option<Operator>,
-    cutter: &mut Option<Cutter>,
+    (cutter, usher): (&mut Option<Cutter>, &mut Option<Usher>),
 ) -> Result<History, String> {
-    let rounds = if cutter.is_some() { 2_000 } else { 720 };
+    let rounds = if cutter.is_some() || usher.is_some() { 2_000 } else { 720 };
     let mut history = History::new();
     let says = |history: &History| {
         let counts = [history.len(), history.answered(), history.overlapping()];
@@ -129,9 +131,10 @@ fn clients(
         cluster.pass(Duration::from_millis(pause));
         operator.iter_mut().for_each(|operator| operator.operate(cluster));
         hear(cluster, &mut history)?;
+        usher.iter_mut().for_each(|usher| usher.operate(cluster, faults));
         if let Some(cutter) = cutter {
             cutter.operate(cluster, faults);
-        } else if faults && cluster.prng.chance(1, 60) {
+        } else if faults && usher.is_none() && cluster.prng.chance(1, 60) {
             cluster.misfortune();
         }
         let enough =
@@ -140,7 +143,7 @@ fn clients(
             healed = Some(round);
             cluster.world.apply(&Fault::HealAll);
         }
-        let (node, key) = (NodeId(cluster.prng.range(1, NODES)), cluster.prng.below(KEYS));
+        let (node, key) = (cluster.anywhere(), cluster.prng.below(KEYS));
         if cluster.is_busy(node) {
             continue;
         }
@@ -203,7 +206,8 @@ pub(super) fn serves(cluster: &mut Cluster<usize>, history: &mut History) -> Res
     if let Some(way) = cluster.keyspace("r").and_then(|it| it.reshard.as_ref()) {
         return Err(format!("a handover does not end: {way:?}"));
     }
-    for node in (1..=NODES).map(NodeId) {
+    let register = cluster.catalog().ok_or("no node is up")?.register().clone();
+    for node in (1..=NODES).map(NodeId).filter(|it| !register.is_gone(*it)) {
         let last = format!("last{node}");
         let set = Command::Set(Bytes::from(last.as_bytes()));
         // Each is read before one is written, which would hide what was lost.
@@ -238,13 +242,13 @@ pub fn registers(
     create: &str,
     planted: Planted,
 ) -> Result<Counts, String> {
-    judged(seed, (faults, false), create, planted)
+    judged(seed, Ordeal { faults, ..Ordeal::default() }, create, planted)
 }
 
-/// As [`registers`], with `cuts` or without.
+/// As [`registers`], through any ordeal.
 pub(super) fn judged(
     seed: u64,
-    (faults, cuts): (bool, bool),
+    Ordeal { faults, cuts, departures }: Ordeal,
     create: &str,
     planted: Planted,
 ) -> Result<Counts, String> {
@@ -254,12 +258,15 @@ pub(super) fn judged(
     let (epoch, owners, replaced) = (0, NodeSet::new(), 0);
     let mut operator = moves.then_some(Operator { epoch, owners, replaced });
     let mut cutter = cuts.then(|| Cutter::new("r"));
+    let mut usher = departures.then(|| Usher::new(&mut cluster, 2));
     // In every third, clients send pipelines.
     let depth = if seed % 3 == 2 { 16 } else { 1 };
-    let mut history = clients(&mut cluster, (faults, depth), &mut operator, &mut cutter)?;
+    let mut history =
+        clients(&mut cluster, (faults, depth), &mut operator, (&mut cutter, &mut usher))?;
     if faults {
         brownout(&mut cluster, &mut history)?;
     }
+    let struck = usher.map_or(Ok(0), |usher| usher.see_off(&mut cluster))?;
     serves(&mut cluster, &mut history)?;
     match linearizable(&Pipelined, &history, Budget::default()) {
         Verdict::Ok => Ok(Counts::from([
@@ -267,6 +274,7 @@ pub(super) fn judged(
             ("operations answered", history.answered() as u64),
             ("operations overlapping", history.overlapping() as u64),
             ("handovers", cutter.map_or(0, |cutter| cutter.handovers())),
+            ("nodes struck out", struck),
             ("owners replaced", operator.map_or(0, |operator| operator.replaced)),
         ])),
         Verdict::Violation(violation) => Err(format!("not linearizable: {}", violation.reason)),

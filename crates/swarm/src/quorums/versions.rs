@@ -3,7 +3,8 @@
 
 use super::cluster::{Cluster, NEWCOMER, NODES};
 use super::cuts::{self, Cutter};
-use super::{Books, Counts, PATIENCE, says_something};
+use super::departures::{self, Usher};
+use super::{Books, Counts, Ordeal, PATIENCE, says_something};
 use clock::Dot;
 use leaderless::Leaderless;
 use node::GroupId;
@@ -63,6 +64,7 @@ struct Clients {
     cluster: Cluster<Waits>,
     partitions: usize,
     cutter: Option<Cutter>,
+    usher: Option<Usher>,
     /// What each node's client last read of a key: what to say, and the numbers it stands for.
     read: BTreeMap<(NodeId, u64), (String, BTreeSet<u64>)>,
     books: Books,
@@ -157,7 +159,7 @@ impl Clients {
 
     /// Somebody lays a key that stays, or goes on scanning.
     fn scan(&mut self, calm: bool) {
-        let node = NodeId(self.cluster.prng.range(1, NODES));
+        let node = self.cluster.anywhere();
         if self.cluster.is_busy(node) || calm {
             return;
         }
@@ -181,8 +183,7 @@ impl Clients {
     /// Somebody reads, or writes having seen what it last read. In a calm world it waits for all others, and writes
     /// only on top of the newest.
     fn act(&mut self, calm: bool) {
-        let (node, key) =
-            (NodeId(self.cluster.prng.range(1, NODES)), self.cluster.prng.below(KEYS));
+        let (node, key) = (self.cluster.anywhere(), self.cluster.prng.below(KEYS));
         let busy = |node| self.cluster.is_busy(NodeId(node));
         if busy(node.0) || calm && (1..=NODES).any(busy) {
             return;
@@ -240,7 +241,7 @@ impl Clients {
 
     /// An operator has one of the owners of a partition replaced, or lets a node in and shares out anew.
     fn operate(&mut self) {
-        let node = NodeId(self.cluster.prng.range(1, NODES));
+        let node = self.cluster.anywhere();
         let (nth, what) = (self.cluster.prng.index(self.partitions), self.cluster.prng.below(8));
         let world = &self.cluster.world;
         let known = world.core(node).and_then(|node| node.quorums().nth(nth));
@@ -267,7 +268,7 @@ impl Clients {
     }
 
     fn converged(&self) -> bool {
-        let nodes = NODES as usize + usize::from(self.cluster.world.is_up(NEWCOMER));
+        let nodes = self.cluster.founders().len() + usize::from(self.cluster.world.is_up(NEWCOMER));
         let state = |core: &Leaderless| {
             let keys = core.keys().map(|(key, known)| (key.clone(), known.standing.clone()));
             (keys.collect::<Vec<_>>(), core.clock().clone())
@@ -276,11 +277,13 @@ impl Clients {
             let counts = core.counts();
             counts.hints + counts.tombstones + counts.unsettled + counts.operations == 0
         };
+        let wanted =
+            self.cluster.keyspace("cart").map(|it| it.contract.replication.replicas().into());
         let equal = |cores: &Vec<&Leaderless>| {
             let owners = cores.iter().filter(|core| core.is_owner());
             let all: Vec<_> = owners.map(|core| state(core)).collect();
             cores.len() == nodes
-                && all.len() == 3
+                && Some(all.len()) == wanted
                 && all.iter().all(|state| *state == all[0])
                 && cores.iter().all(|core| idle(core) && core.members().learner.is_none())
                 && cores.iter().all(|core| !core.owes())
@@ -324,7 +327,7 @@ impl Clients {
                 id == group && core.is_owner() && !core.look(&name).standing.is_empty()
             })
         };
-        world.ids().filter(|node| node.0 <= NODES).find(keeps)
+        world.ids().find(keeps)
     }
 
     /// What somebody reads of a key, now that nothing is in the way.
@@ -340,7 +343,7 @@ impl Clients {
     /// Of a key that all owners were asked for, all know what was found, long before they compare themselves.
     fn repaired(&mut self) -> Result<(), String> {
         for key in 0..KEYS {
-            let node = NodeId(self.cluster.prng.range(1, NODES));
+            let node = self.cluster.anywhere();
             let (context, _) = self.look(node, key)?;
             self.pass(REPAIRED);
             let name = Bytes::from(format!("cart:{key}").into_bytes());
@@ -362,23 +365,31 @@ impl Clients {
         Ok(())
     }
 
+    /// Whether somebody has more to do than to replace owners, and chooses the faults for it.
+    fn is_operated(&self) -> bool {
+        self.cutter.is_some() || self.usher.is_some()
+    }
+
     /// Clients ask while things go wrong, until it is a run that says something.
     fn live(&mut self, faults: bool, moves: bool) {
         let (least, most) =
-            if self.cutter.is_some() { (1_500, 1_500) } else { (1_000, 1_000 * PATIENCE) };
+            if self.is_operated() { (1_500, 1_500) } else { (1_000, 1_000 * PATIENCE) };
         let mut rounds = 0;
         while rounds < least || faults && rounds < most && !says_something(self.operations) {
             rounds += 1;
             let pause = self.cluster.prng.range(1, 8);
             self.pass(Duration::from_millis(pause));
             self.act(!faults);
-            if self.overlap || self.cutter.is_some() {
+            if self.usher.is_some() {
+                self.act(!faults); // Its lulls let all operations end.
+            }
+            if self.overlap || self.is_operated() {
                 self.scan(!faults);
             }
             self.look_around();
-            if let Some(cutter) = &mut self.cutter {
-                cutter.operate(&mut self.cluster, faults);
-            } else if faults && self.cluster.prng.chance(1, 60) {
+            self.usher.iter_mut().for_each(|it| it.operate(&mut self.cluster, faults));
+            self.cutter.iter_mut().for_each(|it| it.operate(&mut self.cluster, faults));
+            if faults && !self.is_operated() && self.cluster.prng.chance(1, 60) {
                 self.cluster.misfortune();
             }
             match rounds {
@@ -401,7 +412,8 @@ impl Clients {
         for key in 0..KEYS {
             // Messages may still be lost: whoever misses an owner's answer then asks who stands in for it, and that is
             // nobody who has the key any more.
-            let anybody = NodeId(self.cluster.prng.range(1, NODES));
+            let founders = self.cluster.founders();
+            let anybody = *self.cluster.prng.pick(&founders);
             let (_, standing) = self.look(self.keeper(&key.to_string()).unwrap_or(anybody), key)?;
             self.books.read(key, &self.books.acked(key), &standing)?;
         }
@@ -412,10 +424,11 @@ impl Clients {
 /// Runs one seed of REPLICATION quorum.
 pub(super) fn versions(
     seed: u64,
-    (faults, cuts): (bool, bool),
+    Ordeal { faults, cuts, departures }: Ordeal,
     planted: Planted,
 ) -> Result<Counts, String> {
-    let quorums = QUORUMS[usize::try_from(seed / 4 % 4).expect("few")];
+    let usual = QUORUMS[usize::try_from(seed / 4 % 4).expect("few")];
+    let quorums = departures::quorums(seed).filter(|_| departures).unwrap_or(usual);
     // Some networks lose nothing by themselves: there, what a read sends has arrived soon.
     let rough = faults && seed.is_multiple_of(2);
     let moves = faults && seed / 16 % 2 == 1;
@@ -423,8 +436,10 @@ pub(super) fn versions(
     let scheme = if cuts { cuts::scheme(seed).into() } else { format!("PARTITIONS {partitions}") };
     let create =
         format!("KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum {quorums} {scheme}");
-    let cluster = Cluster::new(seed, rough, &create, planted);
+    let mut cluster = Cluster::new(seed, rough, &create, planted);
+    let copies = if quorums.contains("W=1") { 1 } else { 2 };
     let mut clients = Clients {
+        usher: departures.then(|| Usher::new(&mut cluster, copies)),
         cluster,
         partitions: usize::try_from(partitions).expect("few"),
         cutter: cuts.then(|| Cutter::new("cart")),
@@ -443,9 +458,10 @@ pub(super) fn versions(
     };
     clients.live(faults, moves);
     clients.cluster.world.apply(&Fault::HealAll);
-    if !rough && !moves && !cuts && quorums.contains("R=3") {
+    if !rough && !moves && !clients.is_operated() && quorums.contains("R=3") {
         clients.repaired()?;
     }
+    let struck = clients.usher.as_ref().map_or(Ok(0), |it| it.see_off(&mut clients.cluster))?;
     let took = clients.heal()?;
     if let Some(broken) = clients.broken {
         return Err(broken);
@@ -461,6 +477,7 @@ pub(super) fn versions(
         ("backlogs", clients.cluster.backlogs),
         ("scans", clients.scans),
         ("newcomers", u64::from(clients.cluster.world.is_up(NEWCOMER))),
+        ("nodes struck out", struck),
         ("owners replaced", clients.moves),
         ("hints", clients.hints),
         ("tombstones", clients.tombstones),

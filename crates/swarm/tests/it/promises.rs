@@ -5,11 +5,10 @@ use crate::recorded;
 use check::kv::Kv;
 use check::{Budget, History, linearizable, text};
 use sim::Fault;
-use std::ops::Range;
 use stdx::{Duration, Mutant, NodeId, Planted};
 use swarm::quorums::{Cluster, Counts, Kind, NODES, record, run, run_as};
 
-fn keeps(seeds: Range<u64>) -> Counts {
+fn keeps(seeds: impl Iterator<Item = u64>) -> Counts {
     let mut sum = Counts::new();
     for seed in seeds {
         let counts =
@@ -31,6 +30,22 @@ fn promises_over_quorums_are_kept() {
 fn promises_over_quorums_are_kept_while_keys_change_hands() {
     let sum = keeps(72..88);
     assert!(sum["handovers"] > 30 && sum["owners replaced"] > 0, "{sum:#?}");
+}
+
+#[test]
+fn promises_over_quorums_are_kept_while_nodes_leave() {
+    // Each sort of quorum, of scheme and of network among them.
+    let sum = keeps((128..256).step_by(13));
+    assert!(sum["nodes struck out"] > 5 && sum["handovers"] > 0, "{sum:#?}");
+}
+
+#[test]
+fn bugs_of_leaving_are_found() {
+    for mutant in [Mutant::StrikeSilent, Mutant::FreeWhileOwner, Mutant::LeaveGapsOfGone] {
+        let seed = found(mutant, Kind::LeftVersions);
+        let sound = run_as(Kind::LeftVersions, seed, true, Planted::NONE);
+        assert_eq!(sound.err(), None, "without {mutant:?}");
+    }
 }
 
 /// Some need no fault, only somebody who splits: so they have no place in the table below.

@@ -1,4 +1,5 @@
 use super::*;
+use stdx::NodeSet;
 
 /// Nodes 1, 2, ... in these zones.
 fn nodes(zones: &[&str]) -> Nodes {
