@@ -350,9 +350,10 @@ impl<W> Cluster<W> {
         (1..=NODES).map(NodeId).find(|it| !self.leavers.contains(*it)).expect("most stay")
     }
 
-    /// The founders that are up.
+    /// The founders, but for leavers that are down.
     pub(super) fn founders(&self) -> Vec<NodeId> {
-        (1..=NODES).map(NodeId).filter(|it| self.world.is_up(*it)).collect()
+        let is_there = |it: &NodeId| self.world.is_up(*it) || !self.leavers.contains(*it);
+        (1..=NODES).map(NodeId).filter(is_there).collect()
     }
 
     /// The newest among the nodes that are up.

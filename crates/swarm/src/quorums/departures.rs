@@ -72,7 +72,8 @@ impl Usher {
             8..10 if faults => cluster.misfortune(),
             10..17 => cluster.befall(&Fault::HealAll),
             17..41 => {
-                if lull(cluster) && faults && cluster.prng.chance(1, 2) {
+                let has_news = lull(cluster);
+                if has_news && faults && cluster.prng.chance(1, 2) {
                     let victim = learner(cluster).filter(|_| cluster.prng.chance(1, 2));
                     self.trouble(cluster, victim.unwrap_or(leaver));
                 }
