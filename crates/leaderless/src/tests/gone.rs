@@ -35,13 +35,13 @@ fn the_gaps_of_one_that_is_gone_are_closed_and_its_writes_stay() {
 
 #[test]
 fn the_next_writes_of_one_that_is_not_known_yet_are_not_taken_for_replaced() {
-    let keys = both(Mutant::CloseOfNewcomer, |mut cluster| {
+    let is_seen = both(Mutant::CloseOfNewcomer, |mut cluster| {
         cluster.fill(4, 0..1, 3);
         go_on_without(&mut cluster, 4);
-        cluster.fill(4, 1..2, 3);
-        cluster.core(1).counts().keys
+        let count = cluster.core(4).counter.given + 1;
+        cluster.core(1).clock().contains(Dot { node: NodeId(4), count })
     });
-    assert_eq!(keys, [2, 1]);
+    assert_eq!(is_seen, [false, true]);
 }
 
 /// That write counts as replaced by now, and would still remove what it had replaced.

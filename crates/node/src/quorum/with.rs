@@ -34,7 +34,8 @@ impl Node {
         // On a newcomer the replica may be yet to come: the request waits for it, as any other.
         let is_served = |group| {
             let named = self.catalog().served_by(group);
-            named.is_some_and(|(it, _)| super::is_leaderless(it.contract.replication))
+            self.quorums.holds(group)
+                || named.is_some_and(|(it, _)| super::is_leaderless(it.contract.replication))
         };
         match self.route_within_space(&self.gateway.conns[&id].keyspace, spec, &command) {
             Route::One(group) if is_served(group) => {

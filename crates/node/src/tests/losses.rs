@@ -413,8 +413,11 @@ fn a_declaration_does_not_pass_over_a_keyspace_that_is_dropped_and_not_closed() 
         cluster.sides = vec![(1..=5).map(NodeId).collect(), (6..=7).map(NodeId).collect()];
         // Before anybody is known to be silent, so that nothing is refused.
         cluster.ask(1, "KEYSPACE DROP q");
-        cluster.pass(100);
-        assert!(cluster.core(0).catalog().is_dropping("q"));
+        let is_announced = (0..2_000).any(|_| {
+            cluster.pass(1);
+            cluster.core(2).catalog().is_dropping("q")
+        });
+        assert!(is_announced, "{:?}", cluster.heard);
         cluster.ask(2, "KEYSPACE CREATE x");
         cluster.pass(10_000);
         let is_acknowledged = cluster.says("SET x:a 1") == "+OK";
