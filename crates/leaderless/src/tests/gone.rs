@@ -3,9 +3,10 @@
 use super::away::Cluster;
 use super::cancels::both;
 use super::limits::key;
-use crate::{Known, Members, Message, Request};
+use crate::{Config, Known, Members, Message, Request};
 use clock::Dot;
 use protocol::{Input, Mutant, NodeId};
+use std::vec::Vec;
 
 const OWNERS: [u64; 3] = [1, 2, 3];
 
@@ -59,4 +60,13 @@ fn a_late_repair_with_what_only_the_one_that_is_gone_had_removes_nothing() {
         cluster.core(1).look(&key(0)).standing.len()
     });
     assert_eq!(standing, [1, 0]);
+}
+
+/// All that they write from then on would count as replaced.
+#[test]
+fn no_member_is_gone_and_neither_is_the_importer() {
+    let one = |id| [NodeId(id)].into_iter().collect();
+    let config = Config::new(NodeId(1), one(1), one(2));
+    let config = Config { learner: Some(NodeId(3)), next: 5, ..config };
+    assert_eq!(Vec::from_iter((0..7).filter(|id| config.is_gone(NodeId(*id)))), [4]);
 }
