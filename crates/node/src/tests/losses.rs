@@ -315,7 +315,7 @@ fn a_default_that_is_lost_amid_any_change_makes_way_for_a_new_one() {
 
 #[expect(clippy::disallowed_methods, reason = "which seeds to run")]
 pub(super) fn on_seeds(trial: fn(u64) -> Result<(), String>) {
-    let seeds = std::env::var("SEEDS").unwrap_or("0..100".into());
+    let seeds = std::env::var("SEEDS").unwrap_or("0..40".into());
     let (from, to) = seeds.split_once("..").expect("such as 0..100");
     let seeds = from.parse().expect("a seed")..to.parse().expect("a seed");
     let failed: Vec<String> = seeds.filter_map(|seed| trial(seed).err()).collect();

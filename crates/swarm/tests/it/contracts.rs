@@ -142,11 +142,16 @@ fn linearizable(contract: &Contract, seeds: Range<u64>, failed: &mut Vec<String>
     }
 }
 
-/// Runs so many seeds of each accepted contract, all others for each.
-fn keep(seeds: u64, over_quorums: bool) {
+/// Of the contracts that differ in their partitioning alone one, each of [`PLACES`] in turn.
+fn is_sampled(nth: usize) -> bool {
+    nth % PLACES.len() == nth / PLACES.len() % PLACES.len()
+}
+
+/// Runs so many seeds of each accepted contract that is `chosen` by its number, all others for each.
+fn keep(seeds: u64, over_quorums: bool, chosen: fn(usize) -> bool) {
     let (accepted, _) = matrix();
     let (mut kept, mut failed) = (BTreeMap::new(), Vec::new());
-    for (nth, contract) in accepted.iter().enumerate() {
+    for (nth, contract) in accepted.iter().enumerate().filter(|(nth, _)| chosen(*nth)) {
         let first = nth as u64 * seeds;
         let range = first..first + seeds;
         match contract.replication {
@@ -181,22 +186,22 @@ fn keep(seeds: u64, over_quorums: bool) {
 
 #[test]
 fn every_accepted_contract_over_raft_is_kept() {
-    keep(1, false);
+    keep(1, false, |_| true);
 }
 
 #[test]
-fn every_accepted_contract_over_quorums_is_kept() {
-    keep(1, true);
+fn every_accepted_replication_over_quorums_is_kept() {
+    keep(1, true, is_sampled);
 }
 
 #[test]
 #[ignore = "minutes: cargo xtask campaign --contracts"]
 fn twenty_seeds_of_every_accepted_contract_over_raft() {
-    keep(20, false);
+    keep(20, false, |_| true);
 }
 
 #[test]
 #[ignore = "minutes: cargo xtask campaign --contracts"]
 fn twenty_seeds_of_every_accepted_contract_over_quorums() {
-    keep(20, true);
+    keep(20, true, |_| true);
 }

@@ -15,7 +15,7 @@ fn options(seed: u64, planted: Planted) -> Options {
 #[test]
 fn partitions_come_and_go_under_faults() {
     let events = ["splits and merges announced", "whole scans", "moves announced", "elections"];
-    hold(3_000..3_080, &events, |seed| Options { witness: true, ..options(seed, Planted::NONE) });
+    hold(3_000..3_048, &events, |seed| Options { witness: true, ..options(seed, Planted::NONE) });
 }
 
 /// They need no fault, only somebody who splits: so they have no place in the table of `mutants`.

@@ -6,6 +6,8 @@ use swarm::{Options, Plan, Profile, Report, Verdict, Workload, on_disk, run_plan
 
 /// How many seeds a bug may hide in.
 const SEEDS: u64 = 500;
+/// The seeds in which it must not show without faults.
+const CALM: std::ops::Range<u64> = 0..3;
 
 /// Bugs that take a fault. Three are missing; docs/proof.md says why: `KeepPastTail`,
 /// `CommitEarlierTerm`, `CountStaleAck`.
@@ -112,18 +114,19 @@ fn every_mutant_is_found_c() {
     still_found(2);
 }
 
+fn hides_without_faults(mutant: Mutant, seed: u64) {
+    crate::quiet();
+    let (planted, moves) = (Planted::one(mutant), moves(mutant));
+    let options = Options { planted, witness: false, faults: false, ..Options::default() };
+    // Who splits keyspaces sends requests elsewhere, as faults do.
+    let report = run_seed(seed, Options { moves, cuts: Some(false), ..options });
+    assert!(report.verdict.is_ok(), "{mutant:?}, calm seed {seed}: {}", report.verdict);
+}
+
+/// One calm seed each; [`seeds_needed`] runs them all.
 #[test]
 fn without_faults_no_mutant_shows() {
-    crate::quiet();
-    for mutant in FOUND {
-        for seed in 0..3 {
-            let (planted, moves) = (Planted::one(*mutant), moves(*mutant));
-            let options = Options { planted, witness: false, faults: false, ..Options::default() };
-            // Who splits keyspaces sends requests elsewhere, as faults do.
-            let report = run_seed(seed, Options { moves, cuts: Some(false), ..options });
-            assert!(report.verdict.is_ok(), "{mutant:?}, calm seed {seed}: {}", report.verdict);
-        }
-    }
+    FOUND.iter().zip(CALM.cycle()).for_each(|(mutant, seed)| hides_without_faults(*mutant, seed));
 }
 
 /// Bugs of tables on disk show without any fault, as soon as little enough is in memory: so they have no place
@@ -183,6 +186,7 @@ fn asked() -> Vec<Mutant> {
 #[ignore = "minutes: cargo xtask campaign --mutants"]
 fn seeds_needed() {
     for mutant in asked() {
+        CALM.for_each(|seed| hides_without_faults(mutant, seed));
         let mut by = None;
         let mut needed: Vec<Option<u64>> = (0..20)
             .map(|range| {

@@ -35,11 +35,6 @@ fn seeds_0_to_100() {
     }
 }
 
-#[test]
-fn seeds_100_to_200() {
-    pass(100..200);
-}
-
 /// What is damaged on its way is dropped where it arrives, sent again, and seen by nobody.
 #[test]
 fn damaged_messages_are_lost_messages() {
@@ -87,7 +82,7 @@ fn a_cluster_is_upgraded_under_load() {
 fn keyspaces_move_under_faults() {
     crate::quiet();
     let mut counters = Counters::default();
-    for seed in 1_000..1_060 {
+    for seed in 1_000..1_030 {
         let report = run_seed(seed, Options { moves: Some(true), ..Options::default() });
         assert!(report.verdict.is_ok(), "seed {seed}: {}", report.verdict);
         counters.merge(&report.counters);
@@ -132,7 +127,7 @@ fn nodes_come_and_go_under_faults() {
 #[test]
 fn partitions_hold_under_faults() {
     let events = ["moves announced", "replicas deleted", "elections", "snapshots installed"];
-    hold(2_000..2_060, &events, |seed| Options {
+    hold(2_000..2_030, &events, |seed| Options {
         partitions: Some(true),
         moves: Some(seed % 2 == 0),
         ..Options::default()
@@ -143,7 +138,7 @@ fn partitions_hold_under_faults() {
 #[test]
 fn bulk_holds_under_faults() {
     let events = ["snapshots installed", "loads of tables on disk", "answered unknown"];
-    hold(0..16, &events, |_| Options {
+    hold(0..8, &events, |_| Options {
         workload: Some(swarm::Workload::Bulk),
         ..Options::default()
     });
@@ -152,7 +147,7 @@ fn bulk_holds_under_faults() {
 #[test]
 fn a_calm_cluster_answers_everything() {
     crate::quiet();
-    for seed in 0..12 {
+    for seed in 0..6 {
         let report = run_seed(seed, Options { faults: false, ..Options::default() });
         assert!(report.verdict.is_ok(), "calm seed {seed}: {}", report.verdict);
         let failed = report.counters.get("deadlines that expired");

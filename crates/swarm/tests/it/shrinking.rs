@@ -101,7 +101,9 @@ fn a_read_from_a_follower_shrinks() {
     // Which comes first changes with the node's timing, so the median of three is judged, or the larger of two small.
     crate::quiet();
     let mutant = Mutant::ReadAtFollower;
-    let mut each = all_failing(mutant).map(|it| (shrunk(&it), it));
+    // Each is run up to a thousand times.
+    let short = all_failing(mutant).filter(|it| it.requests.len() < 1_000);
+    let mut each = short.map(|it| (shrunk(&it), it));
     let mut all: Vec<(Plan, Plan)> = each.by_ref().take(2).collect();
     if all.iter().any(|(small, _)| small.requests.len() > 8) {
         all.extend(each.next());

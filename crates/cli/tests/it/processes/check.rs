@@ -170,7 +170,7 @@ fn nasty(count: u64) -> String {
 fn the_budget_is_kept() {
     let folder = Folder::new();
     let nasty = folder.file("nasty", &nasty(120));
-    for limits in [["--time", "1", "--memory", "4096"], ["--time", "600", "--memory", "64"]] {
+    for limits in [["--time", "1", "--memory", "4096"], ["--time", "600", "--memory", "32"]] {
         // It ends, which is what is tested: without a budget this takes for ever.
         let arguments = [&limits[..], &["--model", "linearizable"]].concat();
         expect(&check(&nasty, &arguments), 2, &["unknown: "]);
