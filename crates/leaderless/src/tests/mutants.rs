@@ -14,6 +14,13 @@ std::thread_local! {
 
 /// The most seeds any of them may need.
 const BUDGET: u64 = 500;
+/// Those that need many, and the seed that found each last: it is tried first.
+const LATE: [(Mutant, u64); 4] = [
+    (Mutant::DeleteUnasked, 203),
+    (Mutant::RepairFromOutline, 203),
+    (Mutant::HintReplacesHint, 100),
+    (Mutant::AnswerBeforeSync, 139),
+];
 
 fn found(seed: u64, faults: bool, mutant: Mutant) -> bool {
     panic::catch_unwind(|| world::run(seed, faults, Planted::one(mutant))).is_err()
@@ -30,7 +37,10 @@ fn each_planted_bug_is_found() {
         }
     }));
     EXPECTED.set(true);
-    let first = |mutant| (0..BUDGET).find(|seed| found(1000 + seed, true, mutant));
+    let first = |mutant| {
+        let known = LATE.iter().filter(|(it, _)| *it == mutant).map(|(_, seed)| *seed);
+        known.chain(0..BUDGET).find(|seed| found(1000 + seed, true, mutant))
+    };
     let needed: Vec<(Mutant, Option<u64>)> =
         world::MUTANTS.iter().map(|mutant| (*mutant, first(*mutant))).collect();
     let calm = |mutant| (0..20).filter(|seed| found(*seed, false, mutant)).collect();

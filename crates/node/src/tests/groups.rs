@@ -246,14 +246,16 @@ fn two_thousand_groups_rest_as_cheaply_as_ten_and_share_their_syncs() {
     let roomy = |n| Config { snapshot_bytes: 128 << 20, misses: (0, 1), ..config(n) };
     let mut cluster = Cluster::new(3, roomy);
     cluster.pass(3_000);
-    let [few, many] = [0..10, 10..2_000].map(|more| {
+    // Each declaration looks at all keyspaces: most groups are partitions of one.
+    let [few, many] = [(0..10, 1), (10..300, 1_700)].map(|(more, partitions)| {
         more.for_each(|group| cluster.run(0, &format!("KEYSPACE CREATE k{group}")));
+        cluster.run(0, &format!("KEYSPACE CREATE of{partitions} PARTITIONS {partitions}"));
         cluster.pass(30_000);
         (cluster.packets, cluster.syncs) = (0, 0);
         cluster.pass(10_000);
         (cluster.packets, cluster.syncs)
     });
-    assert_eq!(cluster.leaders().len(), 2_002);
+    assert_eq!(cluster.leaders().len(), 2_003);
     assert!(many.0 <= few.0 + few.0 / 10 && many.1 == 0, "packets and syncs: {few:?}, {many:?}");
     cluster.heard[0].clear();
     (100..300).for_each(|it| cluster.join_crowd(0, it..it + 1, &format!("SET k{it}:a 1")));

@@ -138,7 +138,7 @@ fn partitions_hold_under_faults() {
 #[test]
 fn bulk_holds_under_faults() {
     let events = ["snapshots installed", "loads of tables on disk", "answered unknown"];
-    hold(0..8, &events, |_| Options {
+    hold(8..16, &events, |_| Options {
         workload: Some(swarm::Workload::Bulk),
         ..Options::default()
     });
