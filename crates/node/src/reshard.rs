@@ -342,9 +342,11 @@ impl Node {
         over.filter_map(|group| group.machine.keys_mut()).for_each(|keys| keys.db.unfollow());
     }
 
-    /// Whether keys of a group are being copied ahead.
+    /// Whether keys of a group are being copied ahead. Asked of every group that is led here, also at rest.
     pub(crate) fn is_copied(&self, id: GroupId) -> bool {
-        self.catalog().reshards().any(|(_, way)| way.from == id && way.stage == Handover::Ahead)
+        let keyspace = self.catalog().served_by(id).map(|(it, _)| it).filter(|it| it.active);
+        let way = keyspace.and_then(|it| it.reshard.as_ref());
+        way.is_some_and(|way| way.from == id && way.stage == Handover::Ahead)
     }
 
     /// Whether keys of a group change too fast for the copy that is made of them ahead.

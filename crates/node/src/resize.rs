@@ -231,8 +231,7 @@ impl Node {
     fn resized(&self, group: GroupId) -> Option<(String, Cut)> {
         let (sizes, known) = (self.config.sizes, &self.gateway.surveys.known);
         let it = known.get(&group)?;
-        let of = |keyspace: &&Keyspace| keyspace.partitions.iter().any(|it| it.group == group);
-        let keyspace = self.catalog().iter().find(of)?;
+        let (keyspace, _) = self.catalog().served_by(group)?;
         let split =
             |at: &Option<String>| Some((keyspace.name.clone(), Cut::Split { at: at.clone()? }));
         if sizes.is_too_large(it.bytes) {

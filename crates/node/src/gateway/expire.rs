@@ -181,8 +181,8 @@ impl Node {
     /// What a request was missing, of which a part may have been `open`.
     fn why_late(&self, now: Now, what: &What, group: GroupId, open: Option<&Op>) -> String {
         let catalog = self.catalog();
-        let between = catalog.reshards().next().map(|(keyspace, _)| &keyspace.name);
-        match (what, between) {
+        let between = matches!(what, What::Epoch { .. }).then(|| catalog.reshards().next());
+        match (what, between.flatten().map(|(keyspace, _)| &keyspace.name)) {
             (What::Epoch { .. }, Some(name)) => {
                 format!("keys of keyspace {name} are still on their way to another partition")
             }
