@@ -1,10 +1,15 @@
 //! Gateways that are gone while their clients wait for elements: whatever they were given would be lost, so the leader
 //! of the group ends their wait. One that was only cut off hears so, and its clients wait anew: they lose their place
 //! among those who wait, and with `XREAD` for `$` what came meanwhile. The sooner, the fewer elements go to the dead.
+//!
+//! Only a gateway's own word frees what a group keeps for it. One that was struck out says no more, so the leader speaks
+//! for it: by an entry of a life later than any, which frees what the earlier ones have left and keeps out what is late.
 
+use crate::catalog::Nodes;
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
-use crate::proposal::{Operation, Outcome};
+use crate::proposal::{Body, Operation, Outcome, Session};
+use crate::session::LAST_LIFE;
 use crate::state::Node;
 use protocol::Effects;
 use stdx::{NodeId, Now};
@@ -80,6 +85,22 @@ impl Node {
         self.propose_chore(now, id, operation, out); // Who leads next looks as well.
     }
 
+    /// Nodes may have been struck out: the groups led here that keep anything for them are seen to at the next period.
+    pub(crate) fn note_gone(&mut self) {
+        let keeps = |id: &GroupId| self.groups[id].remembered_gone(&self.cluster.nodes).count() > 0;
+        let keeping: Vec<GroupId> = self.census.led_by(self.identity.node).filter(keeps).collect();
+        self.census.unsettled.extend(keeping);
+    }
+
+    /// Has a group that is led here forget the requests of nodes that are gone. Every release applies that alike.
+    pub(crate) fn forget_gone(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
+        let Some(group) = self.groups.get(&id) else { return };
+        for node in group.remembered_gone(&self.cluster.nodes).collect::<Vec<_>>() {
+            let session = Some(Session { node, life: LAST_LIFE, sequence: 1, low_water: 1 });
+            self.propose_once(now, id, Body { session, epoch: 0, operation: Operation::Tick }, out);
+        }
+    }
+
     /// Notes if anybody waits in a group. That nobody does any more is seen at the next look, whatever became of it.
     pub(crate) fn note_awaited(&mut self, id: GroupId) {
         if self.groups[&id].has_waiters() {
@@ -89,6 +110,13 @@ impl Node {
 }
 
 impl Group {
+    /// As the leader: the nodes that are gone, and for which outcomes may still be kept.
+    pub(crate) fn remembered_gone(&self, nodes: &Nodes) -> impl Iterator<Item = NodeId> {
+        // Before its first change a register is this node's list of founders, from which one may be missing.
+        let counts = self.raft.is_leading() && nodes.version() > 0;
+        self.machine.gateways().filter(move |it| counts && nodes.is_gone(*it))
+    }
+
     pub(crate) fn has_waiters(&self) -> bool {
         self.machine.keys().is_some_and(|keys| keys.waiters.gateways().next().is_some())
     }

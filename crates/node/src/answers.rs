@@ -5,6 +5,7 @@ mod unclaimed;
 use crate::group::Asker;
 use crate::message::{Content, GroupId};
 use crate::proposal::{Body, Outcome};
+use crate::session::LAST_LIFE;
 use crate::state::Node;
 use protocol::Effects;
 use stdx::{NodeId, Now};
@@ -21,7 +22,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let is_ours = asker.node == self.identity.node;
-        if is_ours && asker.life != self.identity.life {
+        if is_ours && asker.life != self.identity.life || asker.life == LAST_LIFE {
             return;
         }
         let group = &self.groups[&id];

@@ -83,9 +83,11 @@ impl Node {
             if self.groups.get(&id).is_some_and(|group| group.compared.is_unsaved) {
                 self.snapshot_now(id, out); // Something was in the way.
             }
+            self.forget_gone(now, id, out);
             let open = |it: &Group| {
                 let Compared { is_revised, is_unsaved, .. } = it.compared;
-                !it.is_fit() || is_revised || is_unsaved || it.compares()
+                let remembers = it.remembered_gone(&self.cluster.nodes).next().is_some();
+                !it.is_fit() || is_revised || is_unsaved || it.compares() || remembers
             };
             if self.groups.get(&id).is_some_and(|group| open(group)) {
                 self.census.unsettled.insert(id);
@@ -115,7 +117,8 @@ impl Node {
         let me = self.identity.node;
         // A party that is lost must be replaced, right or wrong.
         let is_there = |node: &NodeId| self.can_judge(now, id, *node);
-        let stays = |it: &Group| it.compared.is_disputed && it.judges().iter().all(is_there);
+        let are_parties = |judges: &[NodeId]| judges.len() > 1 && judges.iter().all(is_there);
+        let stays = |it: &Group| it.compared.is_disputed && are_parties(&it.judges());
         let is_disputed = self.groups.get(&id).is_some_and(|group| stays(group));
         let Some(group) = self.groups.get_mut(&id) else { return };
         // Followers may have applied more than their leader, but not more than it has committed.
@@ -123,11 +126,13 @@ impl Node {
         if !group.raft.is_leading() || group.compared.quarantined || self.level == 0 {
             return; // Nodes without levels do not know the question.
         }
+        group.compared.is_disputed = is_disputed;
+        // Only a sum replaces a rival, and none comes where the leader was left alone.
+        group.compared.rival.take_if(|it| group.info.keyspace.replica_on(*it).is_none());
         if !group.compares() {
             return; // Nothing has changed since all were equal.
         }
         (group.compared.index, group.compared.is_revised) = (index, false);
-        group.compared.is_disputed = is_disputed;
         let is_there = group.machine.applied() == index;
         group.compared.sums = is_there.then(|| (me, group.machine.sum())).into_iter().collect();
         group.compared.due = (!is_there).then_some((index, me));

@@ -21,7 +21,7 @@ mod swell;
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
-use crate::proposal::{Body, Operation, Outcome, Session};
+use crate::proposal::{Body, Outcome, Session};
 use crate::state::{Node, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use chase::{Chase, Gap};
@@ -84,7 +84,7 @@ pub(crate) struct Rounds {
     /// While a learner catches up.
     chase: Option<Box<Chase>>,
     /// What the node itself has proposed since the last commit.
-    pub(crate) chores: Vec<Operation>,
+    pub(crate) chores: Vec<Body>,
 }
 
 impl Rounds {

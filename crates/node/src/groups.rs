@@ -200,7 +200,8 @@ impl Node {
             self.drive_nodes(now, out);
             self.drive_repairs(now, out);
         }
-        if leading {
+        // That looks at all partitions, and a node may win a thousand elections at once.
+        if leading && self.catalog().is_moving(id) {
             self.drive_moves(now, out);
         }
     }
@@ -216,7 +217,7 @@ impl Node {
         self.propose_first(now, id, &mut bodies.into(), out)
     }
 
-    /// For what is asked again and again until it is applied. Once between two commits: disks may hang for long.
+    /// [`Node::propose_once`], in nobody's name.
     pub(crate) fn propose_chore(
         &mut self,
         now: Now,
@@ -224,12 +225,22 @@ impl Node {
         operation: Operation,
         out: &mut Effects<Node>,
     ) {
-        if self.groups.get(&id).is_none_or(|it| it.rounds.chores.contains(&operation)) {
+        self.propose_once(now, id, Body { session: None, epoch: 0, operation }, out);
+    }
+
+    /// For what is asked again and again until it is applied. Once between two commits: disks may hang for long.
+    pub(crate) fn propose_once(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        body: Body,
+        out: &mut Effects<Node>,
+    ) {
+        if self.groups.get(&id).is_none_or(|it| it.rounds.chores.contains(&body)) {
             return;
         }
-        let body = Body { session: None, epoch: 0, operation: operation.clone() };
-        if self.propose(now, id, vec![body], out).is_ok() {
-            self.groups.get_mut(&id).expect("just seen").rounds.chores.push(operation);
+        if self.propose(now, id, vec![body.clone()], out).is_ok() {
+            self.groups.get_mut(&id).expect("just seen").rounds.chores.push(body);
         }
     }
 

@@ -43,6 +43,10 @@ impl Group {
             ("a forwarded write", !self.forwarded.is_empty()),
             ("a tick", self.tick.is_some()),
             ("one who waits", self.has_waiters()),
+            (
+                "outcomes of a node that is gone",
+                self.remembered_gone(&node.cluster.nodes).count() > 0,
+            ),
             ("a view", self.view.is_some()),
             ("a part of a snapshot", self.staging.is_some()),
             ("a spool", self.spool.is_some() && !node.spools_for_the_dead(self)),

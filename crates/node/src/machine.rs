@@ -30,7 +30,7 @@ use replies::Replies;
 pub(crate) use waiters::Waiters;
 
 use data::{Attempt, Context, Db, Unready};
-use stdx::{Bytes, Mutant, Planted, WallClock};
+use stdx::{Bytes, Mutant, NodeId, Planted, WallClock};
 use wire::resp::{Args, Reply};
 
 /// How many due keys one entry removes beyond those its own command touches.
@@ -128,6 +128,11 @@ impl Machine {
     /// See [`Sessions::holds`].
     pub(crate) fn remembers(&self, asker: Asker) -> bool {
         self.sessions.holds(asker)
+    }
+
+    /// See [`Sessions::gateways`].
+    pub(crate) fn gateways(&self) -> impl Iterator<Item = NodeId> {
+        self.sessions.gateways()
     }
 
     /// The keys, if this is a keyspace.

@@ -102,6 +102,7 @@ impl Node {
             self.gossip_on(now);
             // One that is gone may have had clients that wait, and an older release.
             self.dismiss_absent(now, out);
+            self.note_gone();
             self.raise_level(now, out);
         }
     }

@@ -4,6 +4,7 @@
 //! as for a read (ReadIndex), and has caught up once it has applied that index; a witness, once its log holds it. Once
 //! in a life: load and moves do not make readiness come and go.
 
+use crate::catalog::Standing;
 use crate::group::Group;
 use crate::message::GroupId;
 use crate::state::Node;
@@ -26,13 +27,15 @@ pub(crate) struct Goal {
 impl Node {
     /// Whether every replica here that is needed has caught up since the start, and has not lost its leader for longer
     /// than an election takes. One in quarantine stands in for nobody, and may be elected in vain again and again.
-    /// Nor does a node whose disk hangs.
+    /// Nor does a node whose disk hangs, or a newcomer that cannot be given replicas yet.
     pub fn is_ready(&self, now: Now) -> bool {
         let is_orphan = |group: &Group| {
             group.orphaned.is_some_and(|at| now.mono.since(at) > ELECTIONS * self.config.election.1)
         };
         let mut unfit = self.groups.iter().filter(|(_, it)| is_orphan(it) || it.is_quarantined());
+        let standing = self.cluster.nodes.get(self.identity.node).map(|it| it.standing);
         !self.leaders.is_stuck
+            && standing != Some(Standing::Invited)
             && !self.census.behind.keys().any(|id| self.is_needed(*id))
             && !unfit.any(|(id, _)| self.is_needed(*id))
     }

@@ -10,6 +10,9 @@ use stdx::{NodeId, Numbered};
 use wire::resp::Reply;
 use wire::wire_struct;
 
+/// The life of a gateway that was struck out. No node lives it (`absent`).
+pub(crate) const LAST_LIFE: u64 = u64::MAX;
+
 /// The window of each gateway's requests. Apart: a map takes room for eleven at once, in each of thousands of groups.
 /// Shared: each round of scripts begins with a copy, and changes few.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -104,6 +107,11 @@ impl Sessions {
     /// Whether a request was executed, and no low-water mark has passed it.
     pub(crate) fn holds(&self, Asker { node, life, number }: Asker) -> bool {
         self.0.get(&node).is_some_and(|it| it.life == life && it.outcomes.contains_key(&number))
+    }
+
+    /// The gateways that have written here, and may again.
+    pub(crate) fn gateways(&self) -> impl Iterator<Item = NodeId> {
+        self.0.iter().filter(|(_, window)| window.life < LAST_LIFE).map(|(node, _)| *node)
     }
 
     /// The gateway has given these up: one that arrives only now is not executed.

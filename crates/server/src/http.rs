@@ -256,7 +256,9 @@ fn readiness(status: &Status, draining: bool) -> Answer {
         return (StatusCode::OK, "ready\n".to_owned());
     }
     if text.is_empty() {
-        text.push_str("starting: not every replica has heard its leader yet\n");
+        text.push_str(
+            "starting: a replica has not heard its leader, or the node is no member yet\n",
+        );
     }
     (StatusCode::SERVICE_UNAVAILABLE, text)
 }

@@ -470,6 +470,17 @@ fn a_new_replica_does_not_decide_between_two_that_differ() {
 }
 
 #[test]
+fn a_dispute_ends_when_one_party_is_left() {
+    let mut trio = with_wrong_leader("1,2");
+    trio.period();
+    assert!(trio.group(0).is_disputed());
+    trio.does(&["KEYSPACE MOVE default TO 1"]);
+    trio.moved();
+    trio.period();
+    assert!(trio.group(0).raft.is_leading() && !trio.group(0).is_disputed());
+}
+
+#[test]
 fn a_move_that_waits_for_a_dispute_says_so_and_goes_on_if_the_leader_is_trusted() {
     let mut trio = with_wrong_leader("1,2");
     trio.does(&["KEYSPACE MOVE default TO 1,2,3"]);

@@ -3,7 +3,8 @@
 use super::leaders::Cluster;
 use super::placement::cluster;
 use super::*;
-use crate::{DEFAULT_GROUP, LEVEL};
+use crate::{Body, DEFAULT_GROUP, LEVEL, Operation, Outcome, Proposal, Session};
+use stdx::Edition;
 
 /// Two nodes, of which the first holds and leads all.
 fn pair(with: impl Fn(Config) -> Config + 'static) -> Cluster {
@@ -44,7 +45,37 @@ fn nothing_is_given_to_clients_of_a_node_that_was_struck_out() {
 }
 
 #[test]
-fn nor_to_those_of_an_earlier_life_of_a_lone_node() {
+fn what_they_were_given_is_forgotten_and_what_they_asked_late_is_not_done() {
+    let mut pair = pair(|it| it);
+    let value = "v".repeat(10_000);
+    let kept = |node: &Node| node.groups[&DEFAULT_GROUP].machine.clone().freeze().len();
+    // The outcome of a write and the end of a wait, which node 2 does not live to acknowledge.
+    pair.does(&format!("SET long {value}"));
+    pair.ask(1, "BLPOP jobs 0");
+    pair.until("waits", |it| it.awaited.contains(&DEFAULT_GROUP));
+    pair.join_crowd(1, 10..11, "SET long x GET");
+    pair.pass(100);
+    assert_eq!(pair.says(&format!("RPUSH jobs {value}")), ":1");
+    // Then the group is found equal, and rests.
+    pair.pass(30_000);
+    assert!(kept(pair.core(0)) > 2 * value.len());
+    let life = pair.core(1).identity.life;
+    pair.strike(2);
+    pair.crash(1);
+    pair.until("forgotten", |it| kept(it) < 1_000);
+    pair.pass(30_000);
+    assert!(pair.core(0).census.unsettled.is_empty());
+
+    let mut machine = pair.core(0).groups[&DEFAULT_GROUP].machine.clone();
+    let session = Some(Session { node: NodeId(2), life, sequence: 1, low_water: 1 });
+    let body = Body { session, epoch: 0, operation: Operation::Tick };
+    let late =
+        Proposal { stamp: machine.time(), seed: 0, limit: 0, edition: Edition::NEWEST, body };
+    assert_eq!(machine.apply(machine.applied() + 1, &late), Outcome::Forgotten);
+}
+
+#[test]
+fn nothing_is_given_to_clients_of_an_earlier_life_of_a_lone_node() {
     let mut alone = cluster(&[""], |it| it);
     alone.ask(0, "BLPOP jobs 0");
     alone.pass(100);

@@ -107,6 +107,19 @@ fn a_node_joins_and_holds_what_is_moved_to_it() {
     assert_eq!(trio.stops, []);
 }
 
+/// Who replaces nodes by a script takes out the next one as soon as `/readyz` allows.
+#[test]
+fn a_newcomer_is_ready_only_when_it_can_be_given_replicas() {
+    let mut trio = Trio::new();
+    trio.turns(1_000);
+    trio.join(1);
+    let is_ready = (0..2_000).any(|_| {
+        trio.turn();
+        trio.nodes[3].0.core().is_ready(Now { mono: Instant(trio.now), ..Now::default() })
+    });
+    assert_eq!((is_ready, trio.registered(3)), (true, 4));
+}
+
 /// A node is away while two join, until one of them leads the catalog. It would refuse to hear that one, of whom only
 /// the leader could tell it. Whom it follows then.
 fn comes_back_to_a_newcomer(trio: &mut Trio, away: usize) -> Option<NodeId> {

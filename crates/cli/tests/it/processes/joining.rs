@@ -148,8 +148,6 @@ fn founders_that_were_taken_out_and_emptied_found_no_second_cluster() {
     assert_eq!(cluster.client(1).text("SET k precious"), "OK");
     for founder in [2, 3] {
         cluster.join();
-        // It serves a moment before the catalog counts it as one that may get replicas.
-        until(&cluster, 1, |listed| listed.last().is_some_and(|row| row[1] == "up"));
         atoll_node(&cluster, 1, &["decommission", &founder.to_string()]);
         assert!(cluster.process(founder).ended().success());
         cluster.forget(founder);
