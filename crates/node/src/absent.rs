@@ -2,8 +2,8 @@
 //! of the group ends their wait. One that was only cut off hears so, and its clients wait anew: they lose their place
 //! among those who wait, and with `XREAD` for `$` what came meanwhile. The sooner, the fewer elements go to the dead.
 //!
-//! Only a gateway's own word frees what a group keeps for it. One that was struck out says no more, so the leader speaks
-//! for it: by an entry of a life later than any, which frees what the earlier ones have left and keeps out what is late.
+//! Only a gateway's own word frees what a group keeps for it. One that was struck out says no more, so the leader
+//! speaks for it: by an entry of a life later than any, which frees what earlier ones left and keeps out what is late.
 
 use crate::catalog::Nodes;
 use crate::group::{Asker, Group};
