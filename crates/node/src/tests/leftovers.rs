@@ -65,6 +65,7 @@ fn what_they_were_given_is_forgotten_and_what_they_asked_late_is_not_done() {
     pair.until("forgotten", |it| kept(it) < 1_000);
     pair.pass(30_000);
     assert!(pair.core(0).census.unsettled.is_empty());
+    assert_eq!(pair.says("DEL long"), ":1", "who stays is not forgotten");
 
     let mut machine = pair.core(0).groups[&DEFAULT_GROUP].machine.clone();
     let session = Some(Session { node: NodeId(2), life, sequence: 1, low_water: 1 });
@@ -72,6 +73,17 @@ fn what_they_were_given_is_forgotten_and_what_they_asked_late_is_not_done() {
     let late =
         Proposal { stamp: machine.time(), seed: 0, limit: 0, edition: Edition::NEWEST, body };
     assert_eq!(machine.apply(machine.applied() + 1, &late), Outcome::Forgotten);
+}
+
+/// Its writes would be refused for ever, though the list is mended.
+#[test]
+fn a_founder_that_is_only_missing_from_the_leaders_list_is_not_forgotten() {
+    let mut pair = pair(|it| it);
+    pair.ask(1, "SET a 1");
+    pair.until("written", |it| it.groups[&DEFAULT_GROUP].machine.gateways().any(|it| it.0 == 2));
+    let list = crate::Nodes::founding([1, 3].map(|it| (NodeId(it), address(it))));
+    assert!(list.is_gone(NodeId(2)));
+    assert_eq!(pair.core(0).groups[&DEFAULT_GROUP].remembered_gone(&list).count(), 0);
 }
 
 #[test]
