@@ -31,7 +31,7 @@
 //! | `timeouts` | nodes whose election timeouts differ, and what leases rest on then |
 //! | `evidence` | ATOLL EVIDENCE: what a reply rests on |
 //! | `gather` | writes of one turn, proposed together; when they give way to a copy or a learner |
-//! | `absent` | clients that wait at gateways which are gone |
+//! | `absent` | gateways that are gone: their clients cease to wait, and what was kept for them is freed |
 //! | `notify` | changes of keys are published |
 //! | `expiry` | a leader commits the time when a key is due |
 //! | `seal`, `damage` | checksums from end to end, and what becomes of a replica whose own do not hold |
