@@ -6,6 +6,7 @@
 //! | `cluster` | five whole nodes, and one client at each |
 //! | `versions` | REPLICATION quorum: replicas converge, nothing acknowledged is lost, nothing rises from the dead |
 //! | `books` | what was written there, and what a read may show after it |
+//! | `former` | where a read may miss a write all the same |
 //! | `registers` | one value for each key: is what the clients saw linearizable? |
 //! | `cuts` | either, while partitions are split, merged and given names |
 //! | `departures` | any of these, while nodes are taken out |
@@ -14,6 +15,7 @@ mod books;
 mod cluster;
 mod cuts;
 mod departures;
+mod former;
 mod registers;
 #[cfg(test)]
 mod tests;

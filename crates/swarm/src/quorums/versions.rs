@@ -4,6 +4,7 @@
 use super::cluster::{Cluster, NEWCOMER, NODES};
 use super::cuts::{self, Cutter};
 use super::departures::{self, Usher};
+use super::former::Newest;
 use super::{Books, Counts, Ordeal, PATIENCE, says_something};
 use clock::Dot;
 use leaderless::Leaderless;
@@ -70,6 +71,8 @@ struct Clients {
     books: Books,
     /// Whether a read meets every write that was acknowledged before it.
     overlap: bool,
+    /// Only where one owner may answer it alone.
+    newest: Option<Newest>,
     /// Whether no read may show less than one before it.
     monotonic: bool,
     /// The first promise that was not kept.
@@ -90,6 +93,7 @@ struct Clients {
 impl Clients {
     fn pass(&mut self, span: Duration) {
         self.cluster.pass(span);
+        self.newest.iter_mut().for_each(|it| it.look(&self.cluster));
         self.partitions =
             self.cluster.keyspace("cart").map_or(self.partitions, |it| it.partitions.len());
         for answer in std::mem::take(&mut self.cluster.answers) {
@@ -120,6 +124,10 @@ impl Clients {
                 }
             }
         }
+    }
+
+    fn meets(&self, node: NodeId) -> bool {
+        self.overlap && !self.newest.iter().any(|it| it.may_ask_former(&self.cluster, node))
     }
 
     fn note(&mut self, kept: Result<(), String>) {
@@ -169,7 +177,7 @@ impl Clients {
             self.cluster.send(node, &line, Some(Waits::Lay { number }));
             return;
         }
-        if self.scan.waits || !self.overlap {
+        if self.scan.waits || !self.meets(node) {
             return;
         }
         if self.scan.cursor.is_empty() || self.scan.cursor == "0" {
@@ -192,7 +200,7 @@ impl Clients {
         let blind = calm && !self.read.contains_key(&(node, key));
         if self.cluster.prng.chance(1, 2) || blind {
             let line = format!("ATOLL CONTEXT cart:{key}");
-            let mut floor = if self.overlap { self.books.acked(key) } else { BTreeSet::new() };
+            let mut floor = if self.meets(node) { self.books.acked(key) } else { BTreeSet::new() };
             floor.extend(self.books.shown(key).filter(|_| self.monotonic));
             let sent = self.cluster.send(node, &line, Some(Waits::Read { key, floor }));
             return self.count(sent, overlaps);
@@ -446,6 +454,7 @@ pub(super) fn versions(
         read: BTreeMap::new(),
         books: Books::default(),
         overlap: quorums.contains("STRICT"),
+        newest: quorums.contains("R=1 W=2 STRICT").then(Newest::default),
         monotonic: quorums.contains("repaired"),
         broken: None,
         operations: [0; 3],
