@@ -11,7 +11,7 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
         KeyspaceVerb::Create { name, contract } => {
             let mut words = vec!["KEYSPACE", "CREATE", name];
             // `'CONSISTENCY linearizable'` in one shell word is as good as two.
-            words.extend(contract.iter().flat_map(|clause| clause.split_whitespace()));
+            words.extend(contract.iter().flat_map(|clause| clause.split_ascii_whitespace()));
             client.ask(&words)?;
             let shown = client.ask(&["KEYSPACE", "SHOW", name])?;
             out::line(format_args!("keyspace {name} is declared: its keys begin with `{name}:`"));
@@ -48,7 +48,7 @@ pub(crate) fn run(args: &Keyspace) -> Result<(), Failure> {
         KeyspaceVerb::List => list(&mut client)?,
         KeyspaceVerb::Alter { name, contract, dry_run } => {
             let mut words = vec!["KEYSPACE", "ALTER", name];
-            words.extend(contract.iter().flat_map(|clause| clause.split_whitespace()));
+            words.extend(contract.iter().flat_map(|clause| clause.split_ascii_whitespace()));
             if *dry_run {
                 words.push("DRYRUN");
                 return membership::planned(&mut client, &words);

@@ -117,9 +117,9 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
         }
         let (dir, name, keys) = (dir.display(), &manifest.keyspace, state.keys());
         out::line(format_args!("{dir}: whole; {keys} keys of keyspace {name} at position {at}"));
-        tell_of_time(&state, keyspace);
+        let expiry = tell_of_time(&state, keyspace);
         reachable(&state, keyspace, &names)?;
-        wanted.push(Wanted { id, at, keys });
+        wanted.push(Wanted { id, at, keys, expiry });
         // Several are made twice, since only one is to be in memory.
         only = (parts.len() == 1).then_some(state);
     }
@@ -152,28 +152,37 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
     Ok(())
 }
 
-/// A state keeps its time, and each key its expiry.
-fn tell_of_time(state: &Replay, keyspace: &str) {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let ahead = Duration::from_micros(state.time().0).saturating_sub(now);
+/// Since 1970.
+fn now() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// A state keeps its time, and each key its expiry. When the first expires of those that have not yet.
+fn tell_of_time(state: &Replay, keyspace: &str) -> Option<Duration> {
+    let (now, time) = (now(), Duration::from_micros(state.time().0));
+    let ahead = time.saturating_sub(now);
     if ahead > LEAP {
         out::line(format_args!(
             "WARNING: its time is {} s ahead: nothing expires until KEYSPACE REWIND {keyspace}",
             ahead.as_secs()
         ));
     }
-    let mut due = 0;
-    let is_due = |at: u64| u128::from(at) <= now.as_millis();
-    state.each(|_, entry| due += u64::from(entry.expiry.is_some_and(is_due)));
+    let (mut due, mut first) = (0_u64, None::<Duration>);
+    state.each(|_, entry| match entry.expiry.map(Duration::from_millis) {
+        Some(at) if at <= now.max(time) => due += 1,
+        Some(at) => first = Some(first.map_or(at, |it| it.min(at))),
+        None => {}
+    });
     if due > 0 {
         out::line(format_args!("{due} of them have expired by now, and will be gone at once"));
     }
+    first
 }
 
 /// The clauses by which it is declared. It stays cut as it was, since each partition is filled by itself.
 fn contract(args: &Restore, manifest: &Manifest) -> Result<String, Failure> {
     let Some(own) = &args.contract else { return Ok(manifest.contract.clone()) };
-    let says = |word: &str| own.split_whitespace().any(|it| it.eq_ignore_ascii_case(word));
+    let says = |word: &str| own.split_ascii_whitespace().any(|it| it.eq_ignore_ascii_case(word));
     let mut clauses = own.clone();
     if !says("PARTITION") && !says("PARTITIONS") {
         clauses = format!("{clauses} {}", cut_of(&manifest.contract));
@@ -186,7 +195,7 @@ fn contract(args: &Restore, manifest: &Manifest) -> Result<String, Failure> {
 }
 
 fn parse(clauses: &str, members: u16) -> Result<Contract, Failure> {
-    let words: Vec<&str> = clauses.split_whitespace().collect();
+    let words: Vec<&str> = clauses.split_ascii_whitespace().collect();
     node::contract::parse(&words, members).map_err(|e| format!("`{clauses}`: {e}"))
 }
 

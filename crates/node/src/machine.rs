@@ -380,7 +380,7 @@ impl Machine {
             Operation::Batch(items) if keys.is_partial(self.planted) => {
                 Ok(Outcome::Done(vec![crate::restore::partial(); items.len()]))
             }
-            Operation::Loaded => Ok(Outcome::Done(vec![keys.progress()])),
+            Operation::Loaded => Ok(Outcome::Done(vec![keys.progress(self.time)])),
             Operation::Batch(items) => match keys.read_batch(cx, portion.of(items)) {
                 Ok(replies) => Ok(Outcome::Done(portion.answer(&body.operation, replies))),
                 Err(Unready::Due) => Err(NotYet::Due),

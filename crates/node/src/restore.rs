@@ -99,8 +99,8 @@ impl Keys {
         self.loading.is_some_and(|loading| !loading.whole) && !planted.is(Mutant::ServePartial)
     }
 
-    /// How far it is: for whoever goes on with a restore.
-    pub(crate) fn progress(&self) -> Reply {
+    /// How far it is, and its time in microseconds: for whoever goes on with a restore.
+    pub(crate) fn progress(&self, time: WallClock) -> Reply {
         let (backup, next, whole) =
             self.loading.map_or((0, 0, true), |l| (l.backup, l.next, l.whole));
         let rows = [
@@ -108,6 +108,7 @@ impl Keys {
             ("backup", Reply::bulk(backup.to_string())),
             ("next", Reply::int(next)),
             ("whole", Reply::int(i64::from(whole))),
+            ("time", Reply::bulk(time.0.to_string())),
         ];
         Reply::Map(rows.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
     }

@@ -8,7 +8,7 @@ use crate::backup::parts::{
 };
 use crate::client::{Client, Fields};
 use crate::{Failure, out};
-use node::Replay;
+use node::{LEAP, Replay};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use wire::resp::{ProtocolError, Reply};
@@ -30,6 +30,8 @@ pub(super) struct Wanted {
     pub(super) id: u64,
     pub(super) at: u64,
     pub(super) keys: u64,
+    /// When the next of them expires, since 1970.
+    pub(super) expiry: Option<Duration>,
 }
 
 /// What the cluster has of it.
@@ -40,6 +42,8 @@ struct Status {
     next: u64,
     is_whole: bool,
     keys: u64,
+    /// The latest that its log has seen, since 1970. Older releases do not say it.
+    time: Option<Duration>,
 }
 
 impl Status {
@@ -74,7 +78,7 @@ impl<'a> Target<'a> {
             return self.close_default(contract, wanted);
         }
         if !self.keyspaces()?.iter().any(|known| known == name) {
-            let words: Vec<&[u8]> = contract.split_whitespace().map(str::as_bytes).collect();
+            let words: Vec<&[u8]> = contract.split_ascii_whitespace().map(str::as_bytes).collect();
             match self.say("CREATE", name, &words) {
                 Err(why) if why.contains("exists already") => {} // It is not listed while it is being declared.
                 created => return created.map(|_| true),
@@ -82,11 +86,17 @@ impl<'a> Target<'a> {
         }
         if !self.is_closed()? {
             // One over quorums does not know the question.
-            let Some(all) = self.statuses().ok().filter(|all| is_of(all, wanted)) else {
+            let Some(all) = self.statuses().ok().filter(|all| is_left_of(all, wanted)) else {
                 return Err(format!(
                     "keyspace {name} exists already: drop it first; or, to restore only another, name its folder"
                 ));
             };
+            if !is_of(&all, wanted) {
+                out::line(format_args!(
+                    "WARNING: partitions of keyspace {name} were merged: only those that are left are known to be of \
+                     this backup"
+                ));
+            }
             self.tell_counts(&all, wanted);
             return Ok(false);
         }
@@ -96,6 +106,7 @@ impl<'a> Target<'a> {
                 "keyspace {name} is being restored as `{own}`: say that by --contract, or --abandon it"
             ));
         }
+        keeps_expiry(&self.statuses()?, wanted, "--abandon the restore, and run it again")?;
         out::line(format_args!("keyspace {name} is being restored already: going on"));
         Ok(true)
     }
@@ -128,10 +139,12 @@ impl<'a> Target<'a> {
         let is_ours =
             all.iter().zip(wanted).all(|(it, wanted)| !it.is_taken() || it.id == wanted.id);
         if is_closed || is_ours && all.iter().any(|it| !it.is_whole) {
+            keeps_expiry(&all, wanted, "--abandon the restore, then say KEYSPACE REWIND default")?;
             out::line(format_args!("keyspace default is being restored already: going on"));
             return self.say("CLOSE", self.name, &[]).map(|_| true);
         }
         is_empty(&all)?;
+        keeps_expiry(&all, wanted, "say KEYSPACE REWIND default first")?;
         // A key that a client writes just now must not pass for what an earlier restore of this backup has brought.
         all.iter().filter(|it| it.id != NOTHING).try_for_each(|it| self.clear(it))?;
         self.say("CLOSE", self.name, &[])?;
@@ -178,7 +191,8 @@ impl<'a> Target<'a> {
     fn status(&mut self, name: &str) -> Result<Status, Failure> {
         let said = self.say("STATUS", name, &[])?;
         let (id, next, keys) = (said.number("backup")?, said.number("next")?, said.number("keys")?);
-        Ok(Status { name: name.into(), id, next, is_whole: said.number("whole")? == 1, keys })
+        let time = said.number("time").ok().map(Duration::from_micros);
+        Ok(Status { name: name.into(), id, next, is_whole: said.number("whole")? == 1, keys, time })
     }
 
     fn statuses(&mut self) -> Result<Vec<Status>, Failure> {
@@ -327,6 +341,29 @@ impl<'a> Target<'a> {
 fn is_of(all: &[Status], wanted: &[Wanted]) -> bool {
     let filled = all.iter().filter(|it| it.id != NOTHING);
     filled.map(|it| (it.id, it.is_whole)).eq(wanted.iter().map(|it| (it.id, true)))
+}
+
+/// The same of a keyspace that was opened when all were filled: some may have been merged into others since.
+fn is_left_of(all: &[Status], wanted: &[Wanted]) -> bool {
+    let mut filled = all.iter().filter(|it| it.id != NOTHING).peekable();
+    let mut ids = wanted.iter().map(|it| it.id);
+    filled.peek().is_some() && filled.all(|it| it.is_whole && ids.any(|id| id == it.id))
+}
+
+/// Refuses partitions whose time has leapt past the expiry of keys that they are to get: those would be gone at once.
+fn keeps_expiry(all: &[Status], wanted: &[Wanted], remedy: &str) -> Result<(), Failure> {
+    for (it, wanted) in all.iter().zip(wanted).filter(|(it, _)| !it.is_taken()) {
+        let ahead = it.time.unwrap_or_default().saturating_sub(super::now());
+        if ahead > LEAP && wanted.expiry.is_some_and(|at| Some(at) <= it.time) {
+            return Err(format!(
+                "the time of keyspace {} is {} s ahead of this machine's clock, so keys of the backup would expire at \
+                 once: {remedy}",
+                it.name,
+                ahead.as_secs()
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn taken(all: &[Status]) -> u64 {

@@ -64,10 +64,12 @@ impl Contract {
         if self.places_len() > MAX_PLACES {
             return Err(format!("with `{new}` more than {MAX_PLACES} bytes would stand after AT"));
         }
+        // Older releases drop any white space from the end of the text, and all catalogs must decide alike.
+        let is_cut_short = self.places.last().is_some_and(|it| it.ends_with(char::is_whitespace));
         let places = self.places.clone();
         let plain = Contract { partitions, partition_by, places, ..Contract::standard(3) };
         match super::parse(&[plain.to_string()], 3) {
-            Ok(parsed) if parsed == plain => Ok(()),
+            Ok(parsed) if parsed == plain && !is_cut_short => Ok(()),
             _ => {
                 Err(format!("`{new}` cannot stand after AT in a contract: expected one plain word"))
             }

@@ -98,7 +98,7 @@ impl Contract {
             Clause::Faults => self.faults.to_string(),
             Clause::Zone => self.zone.clone().unwrap_or_default(),
         };
-        format!("{clause} {value}").trim_end().to_string()
+        format!("{clause} {value}").trim_ascii_end().to_string()
     }
 }
 

@@ -137,7 +137,7 @@ fn command<'a>(
         ("DELETE", [_], false) => "DROP",
         _ => return None,
     };
-    let clauses = matches!(verb, "CREATE" | "ALTER").then(|| body.split_whitespace());
+    let clauses = matches!(verb, "CREATE" | "ALTER").then(|| body.split_ascii_whitespace());
     let words = ["KEYSPACE", verb].into_iter().chain(named.iter().copied());
     Some(words.chain(clauses.into_iter().flatten()).collect())
 }

@@ -801,3 +801,40 @@ fn a_folder_of_all_keyspaces_says_what_became_of_each_run() {
     fails(all(new.client_address(1)), "founded anew");
     assert!(!dir.join("fresh").exists());
 }
+
+#[test]
+fn keys_are_not_restored_into_a_time_at_which_they_have_expired() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    does(&cluster, &["SET a 1 EX 86400"]);
+    backup_all(&cluster, &dir);
+    // As a restore of a backup whose time had leapt to the year 2096, which was cut off.
+    does(&cluster, &["FLUSHDB", "ATOLL RESTORE CLOSE default"]);
+    let (mut client, chunk) =
+        (cluster.client(1), String::from_utf8(node::no_keys()).expect("text"));
+    let line = ["ATOLL", "RESTORE", "CHUNK", "default", "7", "0", "4000000000000000", &chunk];
+    assert_eq!(client.call(&line).expect("answered"), Reply::Int(1));
+    fails(restore(&cluster, 1, &dir, &[]), "would expire at once: --abandon the restore");
+    assert!(restore(&cluster, 1, &dir, &["--abandon"]).0);
+    fails(restore(&cluster, 1, &dir, &[]), "would expire at once: say KEYSPACE REWIND default");
+    does(&cluster, &["KEYSPACE REWIND default"]);
+    let (done, said) = restore(&cluster, 1, &dir, &[]);
+    assert!(done && client.text("GET a") == "1", "{said}");
+}
+
+#[test]
+fn a_bound_may_have_a_wide_space_and_be_merged_away_before_a_restore_goes_on() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    let (mut client, bound) = (cluster.client(1), "m\u{3000}n\u{3000}");
+    let create = ["KEYSPACE", "CREATE", "c", "PARTITION", "BY", "range", "AT", bound];
+    assert_eq!(client.call(&create).map(|it| text(&it)).expect("answered"), "OK");
+    does(&cluster, &["SET c:a 1", "SET c:z 1"]);
+    backup_all(&cluster, &dir);
+    does(&cluster, &["KEYSPACE DROP c"]);
+    let (done, said) = restore(&cluster, 1, &dir, &[]);
+    assert!(done, "{said}");
+    let merge = client.call(&["KEYSPACE", "MERGE", "c", "AT", bound]).map(|it| text(&it));
+    assert_eq!(merge.expect("answered"), "OK");
+    while client.text("KEYSPACE SHOW c").contains("c/1") {}
+    let (done, said) = restore(&cluster, 1, &dir, &[]);
+    assert!(done && said.contains("were merged") && said.contains("holds 2 keys"), "{said}");
+}
