@@ -385,12 +385,15 @@ impl Node {
             && !self.config.planted.is(Mutant::AwaitHeir)
     }
 
-    /// Votes wait for disks: where half of them hang, a handover would end reads as well.
+    /// Votes wait for disks: where those of half of the voters hang, a handover would end reads as well.
     fn could_elect(&self, group: &Group, mine: &Standing) -> bool {
-        let members = &group.info.keyspace.members;
-        let peers = members.iter().filter_map(|(_, node)| Some(&self.leaders.peers.get(node)?.1));
-        2 * peers.chain([mine]).filter(|it| it.delay > self.config.election.1).count()
-            < members.len()
+        let standing = |node| match node == self.identity.node {
+            true => Some(mine),
+            false => self.leaders.peers.get(&node).map(|it| &it.1),
+        };
+        let hangs = |node| standing(node).is_some_and(|it| it.delay > self.config.election.1);
+        let able = group.info.keyspace.members.iter().filter(|(_, node)| !hangs(*node));
+        group.raft.configuration().reached(&able.map(|(replica, _)| *replica).collect())
     }
 
     /// Who should lead a group that is led here, if anyone else; and whether that one is better, not only less busy.

@@ -356,17 +356,18 @@ impl Node {
             .map_or(Ok(()), |it| self.has_space(group, it))
     }
 
-    /// Refuses if some members are at least so short, and those left are no majority.
+    /// Refuses if some members are at least so short, and those left are no majority. Amid a move the new ones do not
+    /// count: they have room, but no vote.
     pub(crate) fn has_space(&self, group: GroupId, shortage: Shortage) -> Result<(), Reply> {
         let Some(partition) = self.catalog().partition(group) else { return Ok(()) };
-        let nodes = partition.members.iter().map(|(_, node)| *node);
-        let (short, mut others): (Vec<NodeId>, Vec<NodeId>) =
-            nodes.partition(|node| self.disks.of(*node) >= shortage);
-        others.retain(|node| !self.is_dead(*node));
-        if short.is_empty() || 2 * others.len() > partition.members.len() {
+        let (voters, is_short) = (partition.serving(), |node| self.disks.of(node) >= shortage);
+        let short = || voters.iter().map(|(_, node)| *node).filter(|node| is_short(*node));
+        if short().next().is_none()
+            || !partition.lacks_majority(voters, |node| is_short(node) || self.is_dead(node))
+        {
             return Ok(());
         }
-        let nodes: Vec<String> = short.iter().map(NodeId::to_string).collect();
+        let nodes: Vec<String> = short().map(|node| node.to_string()).collect();
         let may_delete =
             shortage == Shortage::Growth && self.has_space(group, Shortage::Writes).is_ok();
         let remedy = if may_delete { "delete keys" } else { "flush or drop a keyspace" };

@@ -40,7 +40,8 @@ impl Partition {
         lacks(self.serving()) || recalled.is_some_and(|it| lacks(&it.to))
     }
 
-    fn lacks_majority(&self, voters: &Places, without: impl Fn(NodeId) -> bool) -> bool {
+    /// Whether these voters have no majority without the damaged ones and those on some nodes.
+    pub(crate) fn lacks_majority(&self, voters: &Places, without: impl Fn(NodeId) -> bool) -> bool {
         let left = voters.iter().filter(|it| !self.damaged.contains(it) && !without(it.1));
         left.count() < majority(voters.len())
     }

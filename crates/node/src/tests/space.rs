@@ -473,3 +473,25 @@ fn a_table_on_its_way_counts_with_the_files_that_it_will_have() {
     let said = disks.says("KEYSPACE MOVE l TO 1,2,4");
     assert!(said.contains("has room for 2 MiB more"), "{said}");
 }
+
+#[test]
+fn amid_a_move_only_those_who_vote_count_for_a_majority_with_room() {
+    for (short, is_taken) in [(2, false), (1, true)] {
+        let mut disks = Filling::new(&[100; 5], "REPLICATION raft N=3");
+        disks.says("KEYSPACE MOVE k TO 1,2,3");
+        disks.look(600);
+        (0..short).for_each(|n| disks.leave(n, RESERVE));
+        disks.look(200);
+        assert_eq!(disks.sets(0), is_taken);
+        // Newcomers have room, but no vote.
+        disks.cluster.delays[3..].fill(60_000);
+        let to = if is_taken { "2,3,4" } else { "3,4,5" };
+        assert_eq!(disks.says(&format!("KEYSPACE MOVE k TO {to}")), "+OK");
+        if is_taken {
+            disks.cluster.crash(3);
+        }
+        disks.look(2_000);
+        assert!(disks.partition().move_underway().is_some());
+        assert_eq!(disks.sets(0), is_taken, "{short} short");
+    }
+}

@@ -320,3 +320,24 @@ fn a_node_whose_disk_hangs_is_not_listed_as_up() {
     cluster.pass(10_000);
     assert_eq!([0, 1, 2].map(|n| stuck(&mut cluster, n)), [0, 0, 0]);
 }
+
+#[test]
+fn a_learner_whose_disk_hangs_keeps_no_leader_whose_disk_does_too() {
+    let member = |n| crate::Member { node: NodeId(n), address: super::address(n) };
+    let mut cluster =
+        Cluster::new(4, move |n| Config { members: (1..=4).map(member).collect(), ..config(n) });
+    cluster.does("KEYSPACE CREATE k REPLICATION raft N=3");
+    cluster.says("KEYSPACE MOVE k TO 1,2,3");
+    cluster.pass(15_000);
+    cluster.does("KEYSPACE LEADER k TO 1");
+    cluster.delays[3] = 60_000;
+    cluster.does("KEYSPACE MOVE k TO 1,2,4");
+    cluster.pass(3_000);
+    assert_eq!(cluster.leaders()[&GROUP], 0);
+    cluster.delays[0] = 2_000;
+    for _ in 0..100 {
+        cluster.write_aside(1, "k:new");
+        cluster.pass(170);
+    }
+    assert_ne!(cluster.leaders()[&GROUP], 0);
+}
