@@ -306,7 +306,7 @@ impl Catalog {
     /// What a name means: a keyspace, and the partition if it names one, or there is only one.
     pub fn named(&self, name: &str) -> Option<(&Keyspace, Option<&Partition>)> {
         let keyspace = self.keyspaces.get(name.split('/').next()?)?;
-        let partition = keyspace.partitions.iter().find(|partition| partition.name == name);
+        let partition = keyspace.nth_named(name).map(|nth| &keyspace.partitions[nth]);
         (keyspace.name == name || partition.is_some()).then_some((keyspace, partition))
     }
 
@@ -320,6 +320,11 @@ impl Catalog {
         let (name, nth) = self.groups.get(&group)?;
         let keyspace = self.keyspaces.get(name)?;
         Some((keyspace, keyspace.partitions.get(*nth)?))
+    }
+
+    /// How many partitions all keyspaces have.
+    pub(crate) fn count(&self) -> u32 {
+        u32::try_from(self.groups.len()).expect("there are some thousands at most")
     }
 
     /// All partitions of all keyspaces, and whose they are.

@@ -11,13 +11,15 @@
 //! A round with scripts waits until all before it are applied: it is rehearsed first (`machine::rehearsal`).
 //!
 //! No round begins while writers outrun a copy of their keys (`reshard`) or a learner (`chase`), for a part of their
-//! time ([`PATIENCE`]). Nor does one take more than memory may have room for (`swell`).
+//! time ([`PATIENCE`]). Nor does one take more than memory may have room for (`swell`). Moves
+//! reach the catalog in waves (`wave`).
 //!
 //! Clients that give up write again, so a leader that is heard and cannot commit would take writes for ever. Beyond a
 //! backlog it takes none ([`Node::takes_writes`]): gateways send them again, until their time is up.
 
 mod chase;
 mod swell;
+mod wave;
 
 use crate::group::{Asker, Group};
 use crate::message::GroupId;
@@ -59,6 +61,8 @@ struct Waiting {
     bodies: VecDeque<Body>,
     bytes: usize,
     scripts: bool,
+    /// Whether any does not wait for a wave.
+    is_urgent: bool,
     /// Until when they wait for a copy, if they have had to.
     patient_until: Option<Instant>,
 }
@@ -139,7 +143,9 @@ impl Node {
     /// Leaves a client's write to a group that is led here for the group's next round.
     pub(crate) fn gather_write(&mut self, id: GroupId, body: Body) {
         assert!(body.session.is_some(), "nobody could be told what became of it");
+        let is_urgent = !self.is_for_wave(&body.operation);
         let waiting = self.gathered.0.entry(id).or_default();
+        waiting.is_urgent |= is_urgent;
         waiting.bytes += body.operation.bytes();
         waiting.scripts |= body.operation.has_scripts();
         waiting.bodies.push_back(body);
@@ -192,7 +198,7 @@ impl Node {
         }
     }
 
-    /// Whether a round that is due lets a copy or a learner catch up first.
+    /// Whether a round that is due lets a copy or a learner catch up first, or is a wave that comes too soon.
     fn holds_back(&mut self, now: Now, id: GroupId) -> bool {
         let Some(group) = self.groups.get_mut(&id).filter(|it| it.raft.is_leading()) else {
             return false;
@@ -201,7 +207,7 @@ impl Node {
         let rest = rest.filter(|_| !self.config.planted.is(Mutant::OutrunLearner));
         let outruns = self.outruns_copy(&self.groups[&id]);
         if !outruns && rest.is_none() {
-            return false;
+            return self.awaits_wave(now, id);
         }
         let waiting = self.gathered.0.get_mut(&id).expect("it is due");
         let patience = self.config.request_timeout / PATIENCE;
@@ -233,6 +239,7 @@ impl Node {
         let logged = self.logged;
         let proposed = self.propose_first(now, id, &mut bodies, out);
         if proposed.is_ok() {
+            self.note_wave(now, id);
             sessions.truncate(sessions.len() - bodies.len());
             bodies.into_iter().for_each(|body| self.gather_write(id, body));
             self.gathered.0.entry(id).and_modify(|rest| rest.patient_until = patient_until);

@@ -180,6 +180,9 @@ impl Node {
         group.led_last = leader.filter(serves).or(before);
         Node::event(out, Event::Leader { keyspace, term, leader });
         self.watch_expiry(now, id);
+        if id == CATALOG_GROUP && !leading {
+            self.forget_steps();
+        }
         if is_lost {
             self.lose_track(Some(id));
         } else {

@@ -30,7 +30,7 @@
 //! | `rates` | whose clock runs too fast or too slow for leases |
 //! | `timeouts` | nodes whose election timeouts differ, and what leases rest on then |
 //! | `evidence` | ATOLL EVIDENCE: what a reply rests on |
-//! | `gather` | writes of one turn, proposed together; when they give way to a copy or a learner |
+//! | `gather` | writes of one turn, proposed together; when they give way to a copy or a learner; waves of moves |
 //! | `absent` | gateways that are gone: their clients cease to wait, and what was kept for them is freed |
 //! | `notify` | changes of keys are published |
 //! | `expiry` | a leader commits the time when a key is due |

@@ -84,6 +84,13 @@ impl Node {
                 continue; // Damaged: it speaks to nobody.
             }
             let known = &info.keyspace.members;
+            let is_named = |place| partition.members.contains(place);
+            if known.len() == partition.members.len()
+                && known.is_sorted()
+                && known.iter().all(is_named)
+            {
+                continue; // As nearly all are.
+            }
             let mut all = partition.members.clone();
             // What this catalog does not know yet, a newer one has said before the last start.
             let newer = |place: &&(NodeId, NodeId)| {
@@ -110,8 +117,8 @@ impl Node {
                 self.census.look(id, group); // Its leader may have had no address until now.
             }
         }
-        if learnt {
-            self.write_base(out);
+        if gone.is_empty() && learnt {
+            self.write_base(out); // Else the deletion does.
         }
         self.delete_replicas(now, &gone, out);
     }

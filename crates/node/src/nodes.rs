@@ -6,7 +6,9 @@
 //! then.
 
 use crate::api::{Neighbours, Output};
-use crate::catalog::{CATALOG_GROUP, Change, NodeChange, Nodes, Registered, Standing};
+use crate::catalog::{
+    CATALOG_GROUP, Change, NodeChange, Nodes, Planned, Registered, Room, Standing,
+};
 use crate::gateway::Owner;
 use crate::message::{Content, Record};
 use crate::progress::Held;
@@ -272,19 +274,32 @@ impl Node {
         }
     }
 
-    /// One change at a time. A node that holds nothing any more goes; when nothing is left to even out, that is over.
+    /// One change at a time, or one wave of moves. A node that holds nothing any more goes; when nothing is left to
+    /// even out, that is over.
     fn next_step(&mut self, now: Now, out: &mut Effects<Node>) {
         if self.gateway.ops.values().any(|op| op.owner == Owner::Steward) {
             return;
         }
-        let change = self.next_return().map(Change::Nodes).or_else(|| self.next_change(now));
-        if let Some(change) = change.or_else(|| self.give_up_lost(now)) {
+        let back = self.next_return().map(Change::Nodes);
+        let mut changes = back.map_or_else(|| self.next_changes(now), |it| vec![it]);
+        if changes.is_empty() {
+            changes.extend(self.give_up_lost(now));
+        }
+        for change in changes {
             let request = (Owner::Steward, true, Operation::Catalog(Box::new(change)));
             self.request(now, CATALOG_GROUP, request, out);
         }
     }
 
-    fn next_change(&mut self, now: Now) -> Option<Change> {
+    /// The catalog is led here no more, and whoever leads it plans anew. Sent again after a long cut, these would undo
+    /// what operators have done since.
+    pub(crate) fn forget_steps(&mut self) {
+        let steps = self.gateway.ops.iter().filter(|(_, op)| op.owner == Owner::Steward);
+        let steps: Vec<u64> = steps.map(|(number, _)| *number).collect();
+        steps.into_iter().for_each(|number| _ = self.forget(number));
+    }
+
+    fn next_changes(&mut self, now: Now) -> Vec<Change> {
         // While no other waits for it, a move has as long as its node: it may be an operator's, for more replicas.
         let patience = self.config.replace_after.filter(|_| self.catalog().register().is_restful());
         let (me, mut awaited) = (self.identity.node, self.catalog().nodes().to_vec());
@@ -293,35 +308,43 @@ impl Node {
         let catalog = self.catalog();
         let up = |node| node == self.identity.node || self.answers(now, node);
         if let Some(partition) = catalog.stalled(&|node| up(node) || awaited.contains(&node)) {
-            return Some(Change::Recall { name: partition.name.clone() });
+            return vec![Change::Recall { name: partition.name.clone() }];
         }
         if catalog.register().iter().any(|(node, it)| it.disk.is_none() && up(node)) {
-            return None; // A founder is about to say in which zone it stands.
+            return Vec::new(); // A founder is about to say in which zone it stands.
         }
-        let room = self.room();
-        if let Some(next) = catalog.next_move(&up, &room) {
-            if next.to.iter().any(|node| up(*node) && self.awaits_capacity(*node)) {
-                return None;
-            }
-            let (name, nodes, register) = (next.name, next.to, catalog.register().version());
-            return Some(match self.level >= crate::level::AS_PLANNED {
+        let (room, register) = (self.room(), catalog.register().version());
+        let wave = catalog.next_moves(&up, &room, usize::MAX);
+        if wave.is_empty() {
+            return self
+                .next_strike(now)
+                .or_else(|| self.balanced(&room))
+                .map(Change::Nodes)
+                .into_iter()
+                .collect();
+        }
+        let is_known =
+            |it: &Planned| !it.to.iter().any(|node| up(*node) && self.awaits_capacity(*node));
+        let announce =
+            |Planned { name, to: nodes, .. }| match self.level >= crate::level::AS_PLANNED {
                 true => Change::MoveAsPlanned { name, nodes, register },
                 false => Change::Move { name, nodes },
-            });
-        }
-        if let Some(strike) = self.next_strike(now) {
-            return Some(Change::Nodes(strike));
-        }
+            };
+        wave.into_iter().take_while(is_known).map(announce).collect()
+    }
+
+    /// That replicas are spread evenly now, if that was asked for.
+    fn balanced(&self, room: &Room) -> Option<NodeChange> {
         let catalog = self.catalog();
         // Nothing is planned for a keyspace while its keys change hands.
         let rests = !catalog.is_busy(&|_| true) && catalog.reshards().next().is_none();
         // Not while it waits for a node: a newcomer may be known before it is heard.
-        let is_even = || catalog.next_move(&|_| true, &room).is_none();
+        let is_even = || catalog.next_move(&|_| true, room).is_none();
         let over = rests && catalog.register().is_balancing() && is_even();
-        over.then_some(Change::Nodes(match self.level >= crate::level::ZONES.0 {
+        over.then_some(match self.level >= crate::level::ZONES.0 {
             true => NodeChange::Balanced { epoch: catalog.epoch },
             false => NodeChange::Balance { wanted: false },
-        }))
+        })
     }
 
     /// Where it was so declared, who has been silent for too long leaves, as if somebody had said so: one at a time,

@@ -116,6 +116,7 @@ pub(crate) fn rebuild(
         said: Default::default(),
         gateway: Gateway::default(),
         gathered: Gathered::default(),
+        next_wave: Default::default(),
         unasked: BTreeSet::new(),
         awaited: BTreeSet::new(),
         logged,

@@ -87,6 +87,7 @@ mod transfers;
 mod upgrades;
 mod waits;
 mod walks;
+mod waves;
 mod window;
 
 struct Trio {

@@ -146,6 +146,13 @@ impl Keyspace {
         &self.partitions[nth as usize]
     }
 
+    /// Where the partition of that name stands: at its number, unless any were cut or joined.
+    pub(super) fn nth_named(&self, name: &str) -> Option<usize> {
+        let is_it = |nth: &usize| self.partitions.get(*nth).is_some_and(|it| it.name == name);
+        let number = name.rsplit_once('/').and_then(|(_, number)| number.parse().ok());
+        number.into_iter().chain(0..self.partitions.len()).find(is_it)
+    }
+
     /// What the replicas of a partition of it remember.
     pub fn served(&self, partition: &Partition) -> Served {
         Served {

@@ -109,7 +109,7 @@ impl Catalog {
     /// A partition by its name.
     pub(super) fn partition_mut(&mut self, name: &str) -> Option<&mut Partition> {
         let keyspace = name.split('/').next().and_then(|name| self.keyspaces.get_mut(name))?;
-        keyspace.partitions.iter_mut().find(|partition| partition.name == name)
+        keyspace.nth_named(name).map(|nth| &mut keyspace.partitions[nth])
     }
 
     /// The partitions that a name means: one, or all of a keyspace.
@@ -135,8 +135,7 @@ impl Catalog {
 
     /// Whether a partition is on these nodes, sound, and on no other.
     fn is_on(&self, name: &str, nodes: &[NodeId]) -> bool {
-        let named = self.partitions().find(|(_, partition)| partition.name == name);
-        named.is_some_and(|(_, partition)| {
+        self.named(name).and_then(|(_, partition)| partition).is_some_and(|partition| {
             let here = |node: &NodeId| partition.sound_on(*node).is_some();
             nodes.len() == partition.members.len() && nodes.iter().all(here)
         })
@@ -192,10 +191,9 @@ impl Catalog {
     }
 
     pub(super) fn admit_move(&self, name: &str, wanted: &[NodeId]) -> Result<(), String> {
-        let (keyspace, partition) = self
-            .partitions()
-            .find(|(_, partition)| partition.name == name)
-            .ok_or(format!("no such keyspace: {name}"))?;
+        let Some((keyspace, Some(partition))) = self.named(name) else {
+            return Err(format!("no such keyspace: {name}"));
+        };
         if !keyspace.active {
             let is_drop =
                 self.level >= crate::level::MOVE_NAMES_DROP && self.is_dropping(&keyspace.name);

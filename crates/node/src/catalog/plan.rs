@@ -61,17 +61,40 @@ pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 
 impl Catalog {
     /// What is to be moved next, if nothing is on its way. Away from nodes that leave also beside small moves, which
-    /// mostly wait for round trips: until it is over, partitions may be short of a replica.
-    pub(crate) fn next_move(&self, able: Able<'_>, room: &Room) -> Option<Planned> {
+    /// mostly wait for round trips: until it is over, partitions may be short of a replica. Each of those is what would
+    /// be planned once the ones before it are announced.
+    pub(crate) fn next_moves(&self, able: Able<'_>, room: &Room, most: usize) -> Vec<Planned> {
         let is_busy = self.is_busy(able);
-        if is_busy && (self.register.leaving().next().is_none() || !room.has_spare(self)) {
-            return None;
+        if is_busy && self.register.leaving().next().is_none() {
+            return Vec::new();
         }
-        let (loads, left) = (self.loads(able), room.beside(self));
-        let ways = [Catalog::homing, Catalog::separating, Catalog::evening];
-        let balancing = || ways.iter().find_map(|way| way(self, &loads, &left, able));
-        self.vacating(&loads, &left, able)
-            .or_else(|| (self.register.is_balancing() && !is_busy).then(balancing)?)
+        let (mut loads, mut left, mut all) = (self.loads(able), room.beside(self), Vec::new());
+        let stays = |it: &Partition| it.members.iter().all(|it| self.register.is_member(it.1));
+        for of @ (keyspace, partition) in self.movable().filter(|(_, it)| !stays(it)) {
+            if all.len() == most || (is_busy || !all.is_empty()) && !left.has_spare() {
+                break;
+            }
+            let Some(planned) = self.vacating(of, &loads, &left, able) else { continue };
+            let witness = self.witness_among((&keyspace.contract, partition), &planned.to);
+            for node in planned.to.iter().filter(|node| !planned.from.contains(node)) {
+                loads.entry(*node).and_modify(|load| load.replicas += 1);
+                if witness != Ok(Some(*node)) {
+                    left.count(of, *node);
+                }
+            }
+            left.begin(of);
+            all.push(planned);
+        }
+        if all.is_empty() && self.register.is_balancing() && !is_busy {
+            let ways = [Catalog::homing, Catalog::separating, Catalog::evening];
+            all.extend(ways.iter().find_map(|way| way(self, &loads, &left, able)));
+        }
+        all
+    }
+
+    /// The first of these.
+    pub(crate) fn next_move(&self, able: Able<'_>, room: &Room) -> Option<Planned> {
+        self.next_moves(able, room, 1).pop()
     }
 
     /// What would be moved after what is on its way, if nothing else happened, in order; and what is left then. Each
@@ -185,49 +208,47 @@ impl Catalog {
     }
 
     /// Away from nodes that leave.
-    fn vacating(&self, loads: &Loads, left: &Left<'_>, able: Able<'_>) -> Option<Planned> {
-        self.movable().find_map(|(keyspace, partition)| {
-            let from = nodes(partition);
-            let (mut to, mut leaving): (Vec<NodeId>, Vec<NodeId>) =
-                from.iter().partition(|node| self.register.is_member(**node));
-            if is_leaderless(keyspace.contract.replication) && leaving.len() > 1 {
-                // One owner at a time. A silent one first: another's move would need it.
-                leaving.sort_by_key(|node| able(*node));
-                to.extend(leaving.drain(1..));
+    fn vacating(
+        &self,
+        (keyspace, partition): (&Keyspace, &Partition),
+        loads: &Loads,
+        left: &Left<'_>,
+        able: Able<'_>,
+    ) -> Option<Planned> {
+        let from = nodes(partition);
+        let (mut to, mut leaving): (Vec<NodeId>, Vec<NodeId>) =
+            from.iter().partition(|node| self.register.is_member(**node));
+        if is_leaderless(keyspace.contract.replication) && leaving.len() > 1 {
+            // One owner at a time. A silent one first: another's move would need it.
+            leaving.sort_by_key(|node| able(*node));
+            to.extend(leaving.drain(1..));
+        }
+        let contract = &keyspace.contract;
+        let witness = contract.witness_of(&partition.members);
+        leaving.sort_by_key(|node| Some(*node) == witness); // The last newcomer is the next.
+        for node in leaving {
+            let loads = &mut self.hosting(loads, contract, Some(node) == witness);
+            loads.retain(|target, _| left.admits((keyspace, partition), node, *target));
+            let heir = match self.register.get(node)?.standing {
+                Standing::Leaving { heir, .. } => heir.filter(|heir| !to.contains(heir)),
+                _ => None,
+            };
+            let standing = heir.and_then(|heir| Some(self.register.get(heir)?.standing));
+            if standing == Some(Standing::Invited) {
+                return None; // It is about to start.
             }
-            if leaving.is_empty() {
-                return None;
+            let heir = heir.filter(|heir| loads.contains_key(heir));
+            let is_home = |node: &NodeId| self.is_at_home(contract, &[*node], None);
+            let was_last = self.is_at_home(contract, &[node], witness)
+                && !self.is_at_home(contract, &to, witness);
+            if was_last && loads.keys().any(|it| is_home(it) && !from.contains(it)) {
+                loads.retain(|target, _| is_home(target));
             }
-            let contract = &keyspace.contract;
-            let witness = contract.witness_of(&partition.members);
-            leaving.sort_by_key(|node| Some(*node) == witness); // The last newcomer is the next.
-            for node in leaving {
-                let loads = &mut self.hosting(loads, contract, Some(node) == witness);
-                loads.retain(|target, _| left.admits((keyspace, partition), node, *target));
-                let heir = match self.register.get(node)?.standing {
-                    Standing::Leaving { heir, .. } => heir.filter(|heir| !to.contains(heir)),
-                    _ => None,
-                };
-                let standing = heir.and_then(|heir| Some(self.register.get(heir)?.standing));
-                if standing == Some(Standing::Invited) {
-                    return None; // It is about to start.
-                }
-                let heir = heir.filter(|heir| loads.contains_key(heir));
-                let is_home = |node: &NodeId| self.is_at_home(contract, &[*node], None);
-                let was_last = self.is_at_home(contract, &[node], witness)
-                    && !self.is_at_home(contract, &to, witness);
-                if was_last && loads.keys().any(|it| is_home(it) && !from.contains(it)) {
-                    loads.retain(|target, _| is_home(target));
-                }
-                to.push(heir.or_else(|| self.roomiest(loads, &to, contract))?);
-            }
-            self.admit_move(&partition.name, &to).ok()?;
-            let planned = Planned { name: partition.name.clone(), from, to };
-            planned
-                .preflight((keyspace, partition), &self.register, able)
-                .is_ok()
-                .then_some(planned)
-        })
+            to.push(heir.or_else(|| self.roomiest(loads, &to, contract))?);
+        }
+        self.admit_move(&partition.name, &to).ok()?;
+        let planned = Planned { name: partition.name.clone(), from, to };
+        planned.preflight((keyspace, partition), &self.register, able).is_ok().then_some(planned)
     }
 
     /// Into the zone of a partition's leaders, if it has no replica there that could lead.

@@ -24,6 +24,8 @@ pub(crate) struct Room {
 pub(super) struct Left<'a> {
     room: &'a Room,
     bytes: BTreeMap<NodeId, u64>,
+    /// How many moves are on their way, and with how many bytes.
+    moving: (usize, u64),
 }
 
 impl Room {
@@ -40,20 +42,8 @@ impl Room {
         size.saturating_add(crate::space::as_states(files))
     }
 
-    /// Whether all that is on its way is under Raft, and known to be little.
-    pub(super) fn has_spare(&self, catalog: &Catalog) -> bool {
-        let moving = catalog.partitions().filter(|(_, it)| it.move_underway().is_some());
-        let size = |(keyspace, it): (&Keyspace, &Partition)| {
-            let is_led = !crate::quorum::is_leaderless(keyspace.contract.replication);
-            self.sizes.get(&it.group).copied().filter(|_| is_led).unwrap_or(MOVING)
-        };
-        let (count, bytes) =
-            moving.map(size).fold((0, 0), |(count, sum), it| (count + 1, it.saturating_add(sum)));
-        count < MOVES && bytes < MOVING
-    }
-
     pub(super) fn beside(&self, catalog: &Catalog) -> Left<'_> {
-        let mut bytes = self.capacities.clone();
+        let mut left = Left { room: self, bytes: self.capacities.clone(), moving: (0, 0) };
         for (keyspace, partition) in catalog.partitions() {
             for place @ (_, node) in
                 partition.members.iter().filter(|it| !keyspace.contract.is_witness(it.0))
@@ -61,14 +51,29 @@ impl Room {
                 let is_new = partition.move_underway().is_some_and(|it| !it.from.contains(place));
                 let size =
                     if is_new { self.needed((keyspace, partition)) } else { self.size(partition) };
-                bytes.entry(*node).and_modify(|left| *left = left.saturating_sub(size));
+                left.bytes.entry(*node).and_modify(|left| *left = left.saturating_sub(size));
+            }
+            if partition.move_underway().is_some() {
+                left.begin((keyspace, partition));
             }
         }
-        Left { room: self, bytes }
+        left
     }
 }
 
 impl Left<'_> {
+    /// Whether all that is on its way is under Raft, and known to be little.
+    pub(super) fn has_spare(&self) -> bool {
+        self.moving.0 < MOVES && self.moving.1 < MOVING
+    }
+
+    /// Counts a move as on its way.
+    pub(super) fn begin(&mut self, (keyspace, partition): (&Keyspace, &Partition)) {
+        let is_led = !crate::quorum::is_leaderless(keyspace.contract.replication);
+        let size = self.room.sizes.get(&partition.group).filter(|_| is_led).unwrap_or(&MOVING);
+        self.moving = (self.moving.0 + 1, self.moving.1.saturating_add(*size));
+    }
+
     /// Whether `target` can take the place of `source`.
     pub(super) fn admits(
         &self,
@@ -80,7 +85,13 @@ impl Left<'_> {
             || self.bytes.get(&target).is_none_or(|left| *left >= self.room.needed(of))
     }
 
-    /// Counts a new replica with keys on `node`; refused if it does not fit.
+    /// Counts a new replica with keys on `node`.
+    pub(super) fn count(&mut self, of: (&Keyspace, &Partition), node: NodeId) {
+        let needed = self.room.needed(of);
+        self.bytes.entry(node).and_modify(|left| *left = left.saturating_sub(needed));
+    }
+
+    /// The same; refused if it does not fit.
     pub(super) fn take(&mut self, of: (&Keyspace, &Partition), node: NodeId) -> Result<(), String> {
         let needed = self.room.needed(of);
         let Some(left) = self.bytes.get_mut(&node) else { return Ok(()) };

@@ -275,3 +275,36 @@ fn rebalancing_gives_each_partition_a_replica_in_the_zone_of_its_leaders() {
     rebalance(&mut catalog);
     assert_eq!(astray(&catalog), 0);
 }
+
+#[test]
+fn a_wave_is_what_would_be_planned_one_by_one() {
+    let (mut prng, mut longest) = (Prng::new(1), 0);
+    for _ in 0..100 {
+        let zones: Vec<&str> = (0..6).map(|_| *prng.pick(&["", "e", "w"])).collect();
+        let mut catalog = catalog(&zones, 20);
+        for (name, clauses) in [
+            ("v", "REPLICATION raft N=3 WITNESS PARTITIONS 30"),
+            ("x", "CONSISTENCY eventual REPLICATION quorum N=3 PARTITIONS 2"),
+        ] {
+            let contract = crate::contract::parse(&[clauses], 6).unwrap();
+            let create = Change::Create { name: name.into(), contract };
+            let Changed::Announced(epoch) = catalog.change(create) else { panic!("not announced") };
+            catalog.change(Change::Activate { name: name.into(), epoch });
+        }
+        for node in [prng.range(1, 6), prng.range(1, 6)].map(NodeId) {
+            catalog.change(Change::Nodes(NodeChange::Leave { node, heir: None, awaited: true }));
+        }
+        let sizes = catalog.partitions().map(|(_, it)| (it.group, prng.below(1 << 20))).collect();
+        let capacities = (1..=6).map(|node| (NodeId(node), prng.below(30 << 20))).collect();
+        let room = Room { capacities, sizes };
+        let wave = catalog.next_moves(ALL, &room, usize::MAX);
+        let one_by_one = core::iter::from_fn(|| {
+            let next = catalog.next_move(ALL, &room)?;
+            assert_eq!(catalog.announce_move(&next.name, &next.to), Changed::Moving(3));
+            Some(next)
+        });
+        assert_eq!(wave, one_by_one.collect::<Vec<_>>());
+        longest = longest.max(wave.len());
+    }
+    assert_eq!(longest, 32);
+}
