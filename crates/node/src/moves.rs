@@ -197,7 +197,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let group = &self.groups[&id];
-        let step = it.next(group, self.config.planted);
+        let step = it.next(group, self.rival(now, id).is_some(), self.config.planted);
         let hasty = self.config.planted.is(Mutant::MovedTooSoon)
             && *group.raft.voters() == replicas(&it.to);
         if hasty || step == Some(Step::Report) {
@@ -268,8 +268,8 @@ fn replicas(places: &[(NodeId, NodeId)]) -> NodeSet {
 }
 
 impl Move {
-    /// Goes by nothing but the group's own log and state, and this move.
-    fn next(&self, group: &Group, planted: Planted) -> Option<Step> {
+    /// Goes by nothing but the group's own log and state, this move, and whether its leader [has a rival](Node::rival).
+    fn next(&self, group: &Group, has_rival: bool, planted: Planted) -> Option<Step> {
         let (raft, state) = (&group.raft, &group.machine);
         // Whether an earlier leader has settled it is known once an entry of this term is applied. All that is
         // committed may never be, on a busy disk.
@@ -304,16 +304,17 @@ impl Move {
             Stage::Recalled if now.learners.is_empty() => Step::Settle,
             Stage::Recalled => Step::Change { voters: from, learners: none },
             _ if now.learners != new => Step::Change { voters: from, learners: new },
-            _ if self.awaits_verdict(group) => return None,
+            _ if (group.compared.is_disputed || has_rival) && self.would_decide(group) => {
+                return None;
+            }
             _ if is_left_to_another => Step::HandOver(self.to[0].0),
             _ => Step::Change { voters: to, learners: none },
         })
     }
 
     /// Whether a new voter would decide a dispute by being a copy of one side, which no operator has chosen.
-    fn awaits_verdict(&self, group: &Group) -> bool {
-        let is_open = group.compared.is_disputed && !group.has_trusted_learners();
-        is_open && self.to.iter().any(|it| !self.from.contains(it))
+    fn would_decide(&self, group: &Group) -> bool {
+        !group.has_trusted_learners() && self.to.iter().any(|it| !self.from.contains(it))
     }
 
     /// Since when a backup or a rebuild reads from this replica, if that is to go: it would have to begin anew.
@@ -330,7 +331,7 @@ impl Move {
             (_, Some(now)) if now.is_joint() => "both sides must agree",
             (_, Some(now)) if now.voters == replicas(&self.to) => "the old replicas go",
             (Stage::Recalled, _) => "being given up",
-            _ if group.is_some_and(|it| it.is_disputed() && self.awaits_verdict(it)) => {
+            _ if group.is_some_and(|it| it.is_disputed() && self.would_decide(it)) => {
                 "waits: its replicas differ"
             }
             _ if group.and_then(|it| self.held_up(it)).is_some() => {

@@ -102,18 +102,19 @@ impl Node {
         Ok(())
     }
 
-    /// Whether a snapshot for the replica `to` would only bring the leader's state a second vote. Not so against a
-    /// rival that is gone, or that does not trust itself.
+    /// Whether a snapshot for the replica `to` would only bring the leader's state a second vote.
     pub(crate) fn would_break_tie(&self, now: Now, id: GroupId, to: NodeId) -> bool {
+        !self.groups[&id].compared.is_trusted && self.rival(now, id).is_some_and(|it| it != to)
+    }
+
+    /// The voter with another sum than this leader's, while no third says who is right. Not one that is gone, or that
+    /// does not trust itself.
+    pub(crate) fn rival(&self, now: Now, id: GroupId) -> Option<NodeId> {
         let group = &self.groups[&id];
-        let rival = group
-            .compared
-            .rival
-            .filter(|it| !group.compared.is_trusted && self.can_judge(now, id, *it));
-        let rival = rival.and_then(|node| group.info.keyspace.replica_on(node));
-        let votes = |replica| group.raft.configuration().votes(replica);
-        rival.is_some_and(|it| it != to && votes(it) && !group.raft.shuns(it))
-            && !self.config.planted.is(Mutant::SpreadInDoubt)
+        let node = group.compared.rival.filter(|it| self.can_judge(now, id, *it))?;
+        let rival = group.info.keyspace.replica_on(node)?;
+        let counts = group.raft.configuration().votes(rival) && !group.raft.shuns(rival);
+        (counts && !self.config.planted.is(Mutant::SpreadInDoubt)).then_some(rival)
     }
 
     /// The state is about to be copied: what its entries are to sum up to. Nothing is promised of one in doubt, which

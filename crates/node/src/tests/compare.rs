@@ -470,6 +470,22 @@ fn a_new_replica_does_not_decide_between_two_that_differ() {
 }
 
 #[test]
+fn nor_does_one_that_replaces_a_third_that_is_down() {
+    let mut trio = with_wrong_leader("1,2,3");
+    trio.cut = Some(NodeId(3));
+    trio.does(&["KEYSPACE MOVE default TO 1,2,4"]);
+    trio.period();
+    assert_eq!(trio.group(0).raft.configuration().learners.len(), 1);
+    let shown = trio.run(0, 1, &["KEYSPACE SHOW default"]);
+    assert!(shown.contains("waits: its replicas differ"), "{shown}");
+    trio.does(&["KEYSPACE LEADER default TO 2"]);
+    trio.period();
+    assert_eq!(trio.run(1, 1, &["ATOLL TRUST default"]), "+OK");
+    (0..2).for_each(|_| trio.period());
+    assert_eq!([0, 1, 3].map(|n| trio.told(n, DIVERGED)), [1, 0, 0]);
+}
+
+#[test]
 fn a_dispute_ends_when_one_party_is_left() {
     let mut trio = with_wrong_leader("1,2");
     trio.period();
