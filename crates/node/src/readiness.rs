@@ -51,8 +51,8 @@ impl Node {
         let Some(goal) = self.census.behind.get_mut(&id) else { return };
         *goal = None;
         let group = &self.groups[&id];
-        // Nodes without levels do not know the question.
-        if !self.is_needed(id) || self.level == 0 {
+        // Nodes without levels do not know the question. A learner asks too: it may vote by now, and not know.
+        if self.level == 0 {
             self.caught_up(id, out);
         } else if group.raft.is_leading() {
             self.set_goal(now, id, group.raft.last_index(), out);

@@ -44,6 +44,36 @@ fn a_node_is_ready_once_it_has_what_it_missed() {
 }
 
 #[test]
+fn so_is_one_that_takes_itself_for_a_learner_and_votes_by_now() {
+    let member = |n| Member { node: NodeId(n), address: address(n) };
+    let mut cluster = Cluster::new(4, move |n| Config {
+        members: (1..=4).map(member).collect(),
+        snapshot_bytes: 32 << 10,
+        transfer_rate: 100_000,
+        ..planted(Planted::NONE)(n)
+    });
+    cluster.pass(3_000);
+    cluster.says("KEYSPACE MOVE default TO 1,2,3");
+    let fill = |it: &mut Cluster, keys: core::ops::Range<u32>| {
+        keys.for_each(|key| it.run(0, &format!("SET k{key} {key:01000}")));
+    };
+    fill(&mut cluster, 0..300);
+    let steward = cluster.leaders()[&crate::CATALOG_GROUP];
+    let leader = usize::from(steward == 0);
+    cluster.does(&format!("KEYSPACE LEADER default TO {}", leader + 1));
+    cluster.does("KEYSPACE MOVE default TO 1,2,4");
+    cluster.does("ACL SETUSER somebody"); // So that node 4 saves a catalog in which it moves.
+    while !cluster.core(leader).groups[&DEFAULT_GROUP].raft.configuration().is_joint() {
+        cluster.pass(1);
+    }
+    cluster.crash(3);
+    fill(&mut cluster, 300..600);
+    cluster.slow = Some(((NodeId(steward as u64 + 1), NodeId(4)), 100));
+    cluster.start_until_ready(3);
+    assert_eq!(cluster.core(3).groups[&DEFAULT_GROUP].status(cluster.time(), false).keys, 600);
+}
+
+#[test]
 fn the_last_to_be_stopped_hands_over_to_those_who_have_just_started() {
     let mut cluster = Cluster::new(3, planted(Planted::NONE));
     cluster.pass(3_000);
