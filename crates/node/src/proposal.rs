@@ -293,11 +293,12 @@ impl Operation {
         matches!(self, Operation::Catalog(change) if matches!(**change, Change::Users { .. } | Change::Amend { .. }))
     }
 
-    /// Whether it begins an epoch of the catalog, if any, in which every key lives where it did.
+    /// Whether it begins an epoch of the catalog, if any, in which every key lives in the group where it did.
     pub(crate) fn moves_no_key(&self) -> bool {
-        use Change::{Amend, Libraries, Settings, Users};
+        use Change::{Amend, Libraries, Move, MoveAsPlanned, Moved, Recall, Settings, Users};
         let Operation::Catalog(change) = self else { return false };
         matches!(**change, Users { .. } | Amend { .. } | Libraries { .. } | Settings { .. })
+            || matches!(**change, Move { .. } | MoveAsPlanned { .. } | Moved { .. } | Recall { .. })
     }
 
     /// As a leader proposes it that has no memory to spare.

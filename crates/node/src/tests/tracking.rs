@@ -67,6 +67,23 @@ fn users_libraries_and_settings_empty_no_cache() {
     assert_eq!(trio.given(0, 1), A);
 }
 
+/// A node that leaves has thousands of them.
+#[test]
+fn nor_do_moves_of_other_keys() {
+    let mut trio = trio(Planted::NONE);
+    trio.does(&["KEYSPACE CREATE k"]);
+    trio.turns(3_000);
+    trio.run(0, 1, &["HELLO 3", "CLIENT TRACKING ON", "GET a"]);
+    for nodes in ["2,3", "1,2,3"] {
+        assert!(trio.run(1, 1, &[&format!("KEYSPACE MOVE k TO {nodes}")]).starts_with("+OK"));
+        trio.moved();
+    }
+    assert_eq!(trio.given(0, 1), "");
+    assert_eq!(trio.run(1, 1, &["SET a 1"]), "+OK");
+    trio.turns(100);
+    assert_eq!(trio.given(0, 1), A);
+}
+
 /// A node that was behind applies both in one step.
 #[test]
 fn nor_do_they_hide_a_change_of_keyspaces() {
