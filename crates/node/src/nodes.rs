@@ -292,9 +292,11 @@ impl Node {
     }
 
     /// The catalog is led here no more, and whoever leads it plans anew. Sent again after a long cut, these would undo
-    /// what operators have done since.
+    /// what operators have done since, or split and merge by what was true then (`resize`).
     pub(crate) fn forget_steps(&mut self) {
-        let steps = self.gateway.ops.iter().filter(|(_, op)| op.owner == Owner::Steward);
+        let steps = self.gateway.ops.iter().filter(|(_, op)| {
+            op.group == CATALOG_GROUP && matches!(op.owner, Owner::Steward | Owner::Nobody)
+        });
         let steps: Vec<u64> = steps.map(|(number, _)| *number).collect();
         steps.into_iter().for_each(|number| _ = self.forget(number));
     }

@@ -123,7 +123,10 @@ impl Node {
             .filter(|(it, way)| self.drives(now, way, own(&it.name)))
             .map(|(it, _)| it.name.clone())
             .collect();
-        self.quorums.handing.retain(|name, _| underway.contains(name));
+        // Sent again after a long cut, its word to give up would end the attempt of another.
+        let ended = self.quorums.handing.extract_if(.., |name, _| !underway.contains(name));
+        let requests: Vec<u64> = ended.filter_map(|(_, it)| it.request).collect();
+        requests.into_iter().for_each(|number| _ = self.forget(number));
         underway.iter().for_each(|name| self.hand_on(now, name, out));
         let open = self.quorums.handing.values().flat_map(|it| it.open.values());
         let again = (!saved || !underway.is_empty()).then_some(now.mono + AGAIN);

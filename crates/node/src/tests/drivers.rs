@@ -132,6 +132,35 @@ fn who_leads_no_more_asks_no_more_for_a_drop() {
     assert!(cluster.core(leader).catalog().get("q").is_none());
 }
 
+/// Else it would say so when it is back, whatever has happened since.
+#[test]
+fn nor_for_a_split_that_it_has_chosen_or_a_stage_that_it_has_driven() {
+    let sizes = crate::Sizes { split_bytes: 100, split_rate: 0, merge_bytes: 0 };
+    for (contract, sizes) in [(RAFT, sizes), (STRICT, crate::Sizes::default())] {
+        let mut cluster = filled(contract, move |it| Config { sizes, ..it });
+        let leader = cluster.leaders()[&CATALOG_GROUP];
+        if contract == STRICT {
+            cluster.does("KEYSPACE SPLIT q AT 010");
+        } else {
+            cluster.does("KEYSPACE CREATE r PARTITION BY range");
+            (0..40).for_each(|key| cluster.does(&format!("SET r:{key} {key:0100}")));
+        }
+        let asks = |it: &Cluster| {
+            let mut ops = it.core(leader).gateway.ops.values();
+            ops.any(|op| {
+                op.group == CATALOG_GROUP && matches!(op.owner, Owner::Nobody | Owner::Handover(_))
+            })
+        };
+        assert!((0..60_000).any(|_| {
+            cluster.pass(1);
+            asks(&cluster)
+        }));
+        cluster.isolate(leader as u64 + 1);
+        cluster.pass(30_000);
+        assert!(!asks(&cluster), "{contract}");
+    }
+}
+
 /// Soon, if clients wait.
 #[test]
 fn the_leader_takes_over_from_one_that_is_dead_or_deaf() {
