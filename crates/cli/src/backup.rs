@@ -332,8 +332,9 @@ fn take(source: &mut Source<'_>, keyspace: &str, dir: &Path) -> Result<(), Failu
     let file = fill_folder(dir, manifest::NAME, |partial| {
         let said = begin(source.client, keyspace)?;
         let file = full(source.client, &said, partial)?;
+        // Not the name that its leader says: that may not have heard yet that a merge has left only one partition.
         let mut manifest =
-            Manifest::new(said.text("cluster")?, said.text("keyspace")?, said.text("contract")?);
+            Manifest::new(said.text("cluster")?, keyspace.into(), said.text("contract")?);
         manifest.group = Some(said.number("group")?);
         manifest.files.push(file.clone());
         source.is_as_before(dir)?;

@@ -353,7 +353,15 @@ fn places(rest: &mut Tokens) -> Result<Vec<String>, ContractError> {
         return Err(syntax(Clause::PartitionBy, format!("more than {MAX_PLACES} bytes after AT")));
     }
     let places = words.iter().flat_map(|word| word.split(',')).filter(|place| !place.is_empty());
-    Ok(places.map(String::from).collect())
+    let places: Vec<String> = places.map(String::from).collect();
+    match &places[..] {
+        // Without its comma, as a backup has it, it would be read as that.
+        [only] if clause_named(only).is_some() => Err(syntax(
+            Clause::PartitionBy,
+            format!("`{only}` begins a clause: expected another word after AT"),
+        )),
+        _ => Ok(places),
+    }
 }
 
 fn staleness(rest: &mut Tokens) -> Result<Staleness, ContractError> {

@@ -4,7 +4,20 @@ use super::parse::{MAX_PLACES, MAX_WORD};
 use super::{Clause, Contract, PartitionBy, Violation};
 use placement::{Scheme, SchemeError};
 
+fn is_name(name: &str) -> Result<(), String> {
+    if name.is_empty() || name.contains([':', '=', '{', '}']) {
+        return Err(format!("`{name}` is no name: it is the text before the first `:`"));
+    }
+    Ok(())
+}
+
 impl Contract {
+    /// Refuses a directory with a place that no key would ever find. Backups may have such ones.
+    pub(crate) fn has_only_names(&self) -> Result<(), String> {
+        let places = self.places.iter().filter(|_| self.partition_by == PartitionBy::Directory);
+        places.filter_map(|it| it.rsplit_once('=')).try_for_each(|(name, _)| is_name(name))
+    }
+
     /// How a key finds its partition. Of a contract without a violation: it has a partition for every key.
     pub(crate) fn scheme(&self) -> Scheme {
         let partitions = self.partitions;
@@ -39,9 +52,7 @@ impl Contract {
 
     /// A directory in which a name has this place.
     pub(crate) fn place(&mut self, name: &str, partition: u32) -> Result<(), String> {
-        if name.is_empty() || name.contains([':', '=', '{', '}']) {
-            return Err(format!("`{name}` is no name: it is the text before the first `:`"));
-        }
+        is_name(name)?;
         let is_it = |place: &String| place.rsplit_once('=').is_some_and(|(it, _)| it == name);
         self.places.retain(|place| !is_it(place));
         self.places.push(format!("{name}={partition}"));

@@ -316,6 +316,9 @@ impl Node {
         if name.is_empty() || name.contains(|c: char| c.is_whitespace() || c == '\0') {
             return Err(Reply::err("ERR Usernames can't contain spaces or null characters"));
         }
+        if name.as_bytes() != args.get(2) {
+            return Err(Reply::err("ERR Usernames must be UTF-8")); // Two would be taken for one.
+        }
         let mut user = self.user(&name).map(Cow::into_owned).unwrap_or_default();
         let rules = crate::user::rules(args.iter().skip(3));
         for rule in rules.map_err(|why| Reply::err(format!("ERR {why}")))? {

@@ -543,3 +543,20 @@ fn keys_that_give_no_bound_are_told_of() {
     let said = trio.run_all(0, crate::ConnId(1), vec![words.into_iter().collect()]);
     assert!(said.starts_with("-ERR expected text"), "{said}");
 }
+
+#[test]
+fn names_that_would_mean_something_else_are_refused() {
+    let mut trio = Trio::with(256 << 10, config);
+    for (clauses, why) in [
+        ("range AT table,", "`table` begins a clause"),
+        ("directory AT {al}=0", "`{al}` is no name"),
+        ("directory AT al=0,k:bo=1", "`k:bo` is no name"),
+    ] {
+        let said =
+            trio.run(0, 1, &[&format!("KEYSPACE CREATE k PARTITIONS 2 PARTITION BY {clauses}")]);
+        assert!(said.starts_with("-ERR") && said.contains(why), "{said}");
+    }
+    let words: [&[u8]; 3] = [b"ACL", b"SETUSER", b"m\xfcller"];
+    let said = trio.run_all(0, crate::ConnId(1), vec![words.into_iter().collect()]);
+    assert!(said.starts_with("-ERR Usernames must be UTF-8"), "{said}");
+}
