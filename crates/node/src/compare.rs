@@ -128,7 +128,7 @@ impl Node {
         }
         group.compared.is_disputed = is_disputed;
         // Only a sum replaces a rival, and none comes where the leader was left alone.
-        group.compared.rival.take_if(|it| group.info.keyspace.replica_on(*it).is_none());
+        group.compared.rival = group.compared.rival.filter(|it| group.judges().contains(it));
         if !group.compares() {
             return; // Nothing has changed since all were equal.
         }

@@ -440,7 +440,9 @@ impl Node {
             || group.raft.is_filling(now.mono)
             || group.fetched_since().is_some();
         let is_copied = is_copied && !planted.is(Mutant::UprootCopy);
-        let stays = group.chosen || self.is_new_leader(now, group) || is_copied;
+        // Nor would another know of a dispute: it might be the wrong one, and fill the replica that decides.
+        let stays =
+            group.chosen || self.is_new_leader(now, group) || is_copied || group.is_disputed();
         if stays && !self.has_to_go(now) && !planted.is(Mutant::OverruleOperator) {
             return None;
         }

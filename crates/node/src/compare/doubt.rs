@@ -6,7 +6,7 @@
 //!
 //! A replica whose sum was made anew is in doubt until a majority has the same. It is given no lead and hands over the
 //! one that it has. Where two others could outvote it, it gives its state to nobody, unless an operator trusts it.
-//! Nor does a leader that differs from the only other judge fill the replica that would decide between them.
+//! Nor does a leader that differs from another judge, and has no majority, fill the replica that would decide.
 //!
 //! A node's own snapshots are copies too, for its next life: a start makes a sum that would fit anything.
 
@@ -107,7 +107,7 @@ impl Node {
         !self.groups[&id].compared.is_trusted && self.rival(now, id).is_some_and(|it| it != to)
     }
 
-    /// The voter with another sum than this leader's, while no third says who is right. Not one that is gone, or that
+    /// The voter with another sum than this leader's, while no majority says who is right. Not one that is gone, or that
     /// does not trust itself.
     pub(crate) fn rival(&self, now: Now, id: GroupId) -> Option<NodeId> {
         let group = &self.groups[&id];
@@ -184,14 +184,19 @@ impl Group {
 
     /// As the leader `me`: a sum has come.
     pub(super) fn look_for_rival(&mut self, me: NodeId, judges: &[NodeId]) {
-        let sums = &self.compared.sums;
+        let (sums, before) = (&self.compared.sums, self.compared.rival);
         let Some(own) = sums.get(&me) else { return };
-        let mut others = judges.iter().filter(|it| **it != me && sums.contains_key(it));
-        let has_ally = others.clone().any(|it| sums[it] == *own);
-        let Some(other) = others.next() else { return };
-        let before = core::mem::replace(&mut self.compared.rival, (!has_ally).then_some(*other));
+        let others = judges.iter().copied().filter(|it| *it != me && sums.contains_key(it));
+        if others.clone().next().is_none() {
+            return;
+        }
+        // Among five an ally may answer first, and decides nothing.
+        let differs =
+            before.into_iter().chain(others).find(|it| sums.get(it).is_some_and(|it| it != own));
+        let rival = differs.or(before.filter(|it| !sums.contains_key(it)));
+        self.compared.rival = rival.filter(|_| self.right_sum() != Some(*own));
         // Trust is of no more use, or was given without knowing of this one.
-        self.compared.is_trusted &= !has_ally && before.is_some();
+        self.compared.is_trusted &= self.compared.rival.is_some() && before.is_some();
     }
 
     /// Whether another had better lead.

@@ -303,3 +303,46 @@ fn a_leader_that_holds_a_broken_entry_stops() {
     let [(n, why)] = &trio.stops[..] else { panic!("{:?}", trio.stops) };
     assert!(*n == leader && why.contains("of keyspace default has changed in memory"), "{why}");
 }
+
+impl Trio {
+    /// From now on the sum of this node fits a wrong [`KEY`].
+    fn mislead(&mut self, n: usize) {
+        self.tamper(n, |core| {
+            let keys = core.groups.get_mut(&DEFAULT_GROUP).unwrap().machine.keys_mut().unwrap();
+            keys.db.spoil(KEY.as_bytes());
+            assert!((0..4).any(|_| keys.db.check_sum(1 << 20) == Some(false)));
+        });
+    }
+}
+
+#[test]
+fn two_against_two_are_a_dispute_as_well() {
+    let mut trio = Trio::with(256 << 10, with(Planted::NONE));
+    for _ in 0..2 {
+        trio.turns(2_000);
+        trio.join(0);
+    }
+    trio.turns(2_000);
+    trio.does(&["KEYSPACE MOVE default TO 1,2,3,4,5"]);
+    trio.moved();
+    trio.does(&["KEYSPACE LEADER default TO 1"]);
+    trio.cut = Some(NodeId(5));
+    assert_eq!(trio.run(0, 1, &[&format!("SET {KEY} v")]), "+OK");
+    trio.turns(100);
+    [0, 1].into_iter().for_each(|n| trio.mislead(n));
+    (0..3).for_each(|_| trio.period());
+    assert!(trio.shown(0).disputed);
+    assert!(trio.told(0, |event| matches!(event, Event::NoMajority { .. })) > 0);
+}
+
+/// The other would know of no dispute, and fill the third.
+#[test]
+fn a_leader_in_a_tie_is_not_moved_to_even_out() {
+    let mut trio = in_a_tie(Planted::NONE);
+    trio.tamper(0, |core| core.groups.get_mut(&DEFAULT_GROUP).unwrap().chosen = false);
+    for name in ["a", "b", "c", "d"] {
+        trio.does(&[&format!("KEYSPACE CREATE {name}"), &format!("KEYSPACE LEADER {name} TO 1")]);
+    }
+    trio.period();
+    assert!(trio.shown(0).disputed);
+}
