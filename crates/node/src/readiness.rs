@@ -4,7 +4,7 @@
 //! as for a read (ReadIndex), and has caught up once it has applied that index; a witness, once its log holds it. Once
 //! in a life: load and moves do not make readiness come and go.
 
-use crate::catalog::Standing;
+use crate::catalog::{Move, Standing};
 use crate::group::Group;
 use crate::message::GroupId;
 use crate::state::Node;
@@ -40,10 +40,14 @@ impl Node {
             && !unfit.any(|(id, _)| self.is_needed(*id))
     }
 
-    /// All are but one that a move is filling, or has relieved.
+    /// All are but one that a move is filling, or has relieved. One that an earlier move has filled may not know yet
+    /// that it votes.
     fn is_needed(&self, id: GroupId) -> bool {
-        let group = &self.groups[&id];
-        group.raft.configuration().votes(group.info.replica) || !self.catalog().is_moving(id)
+        let (me, known) = (self.groups[&id].info.replica, self.groups[&id].raft.configuration());
+        let voted =
+            |it: &Move| it.from.iter().any(|(replica, _)| *replica == me) && known.contains(me);
+        known.votes(me)
+            || self.catalog().partition(id).and_then(|it| it.move_underway()).is_none_or(voted)
     }
 
     /// A group has a leader.

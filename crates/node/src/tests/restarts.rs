@@ -45,6 +45,10 @@ fn a_node_is_ready_once_it_has_what_it_missed() {
 
 #[test]
 fn so_is_one_that_takes_itself_for_a_learner_and_votes_by_now() {
+    [false, true].into_iter().for_each(has_missed_its_promotion);
+}
+
+fn has_missed_its_promotion(moves_again: bool) {
     let member = |n| Member { node: NodeId(n), address: address(n) };
     let mut cluster = Cluster::new(4, move |n| Config {
         members: (1..=4).map(member).collect(),
@@ -68,7 +72,11 @@ fn so_is_one_that_takes_itself_for_a_learner_and_votes_by_now() {
     }
     cluster.crash(3);
     fill(&mut cluster, 300..600);
-    cluster.slow = Some(((NodeId(steward as u64 + 1), NodeId(4)), 100));
+    if moves_again {
+        cluster.does("KEYSPACE MOVE default TO 1,2,3,4");
+    } else {
+        cluster.slow = Some(((NodeId(steward as u64 + 1), NodeId(4)), 100));
+    }
     cluster.start_until_ready(3);
     assert_eq!(cluster.core(3).groups[&DEFAULT_GROUP].status(cluster.time(), false).keys, 600);
 }
