@@ -351,11 +351,11 @@ impl Node {
 
     /// Where it was so declared, who has been silent for too long leaves, as if somebody had said so: one at a time,
     /// and only if what it holds can go elsewhere. If it comes back it is fenced, like any other that was struck out.
-    /// A second one leaves only if the first cannot without that.
+    /// A second one leaves only if the first cannot without that, or holds no replica: it may wait with hints for this.
     fn give_up_lost(&mut self, now: Now) -> Option<Change> {
         let patience = self.config.replace_after?;
         let me = self.identity.node;
-        let is_alone = self.catalog().register().leaving().next().is_none();
+        let is_alone = self.catalog().register().leaving().all(|it| !self.catalog().holds_any(it));
         let members: Vec<NodeId> = self.catalog().nodes().to_vec();
         let lost = members.into_iter().find(|node| {
             *node != me

@@ -61,8 +61,8 @@ pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 
 impl Catalog {
     /// What is to be moved next, if nothing is on its way. Away from nodes that leave also beside small moves, which
-    /// mostly wait for round trips: until it is over, partitions may be short of a replica. Each of those is what would
-    /// be planned once the ones before it are announced.
+    /// mostly wait for round trips, and one beside any that an operator has begun: until it is over, partitions may be
+    /// short of a replica. Those that are go first. Each is what would be planned once the ones before are announced.
     pub(crate) fn next_moves(&self, able: Able<'_>, room: &Room, most: usize) -> Vec<Planned> {
         let is_busy = self.is_busy(able);
         if is_busy && self.register.leaving().next().is_none() {
@@ -70,8 +70,13 @@ impl Catalog {
         }
         let (mut loads, mut left, mut all) = (self.loads(able), room.beside(self), Vec::new());
         let stays = |it: &Partition| it.members.iter().all(|it| self.register.is_member(it.1));
-        for of @ (keyspace, partition) in self.movable().filter(|(_, it)| !stays(it)) {
-            if all.len() == most || (is_busy || !all.is_empty()) && !left.has_spare() {
+        let vacates = is_busy && self.moves().any(|(of, it)| it.is_underway() && !stays(of));
+        let mut due: Vec<_> = self.movable().filter(|(_, it)| !stays(it)).collect();
+        let absent: Vec<NodeId> = self.register.leaving().filter(|node| !able(*node)).collect();
+        let is_whole = |it: &Partition| absent.iter().all(|node| it.replica_on(*node).is_none());
+        due.sort_by_cached_key(|(_, it)| it.damaged.is_empty() && is_whole(it));
+        for of @ (keyspace, partition) in due {
+            if all.len() == most || (vacates || !all.is_empty()) && !left.has_spare() {
                 break;
             }
             let Some(planned) = self.vacating(of, &loads, &left, able) else { continue };

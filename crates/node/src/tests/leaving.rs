@@ -361,3 +361,21 @@ fn the_target_of_a_move_is_given_up_like_any_node() {
     cluster.pass(60_000);
     assert_eq!(cluster.core(0).catalog().nodes().len(), 3);
 }
+
+#[test]
+fn a_node_that_leaves_with_hints_for_a_dead_one_does_not_keep_that_from_being_given_up() {
+    let replace_after = Some(Duration::from_secs(20));
+    let mut cluster = cluster(&[""; 5], move |it| Config { rebalance: false, replace_after, ..it });
+    cluster.does("KEYSPACE CREATE cart CONSISTENCY eventual REPLICATION quorum N=3 R=1 W=3 SLOPPY");
+    let owners = cluster.core(0).catalog().get("cart").unwrap().partitions[0].clone();
+    let owns = |n: &usize| owners.replica_on(NodeId(*n as u64 + 1)).is_some();
+    let dead = (1..5).find(owns).unwrap();
+    cluster.crash(dead);
+    cluster.pass(5_000);
+    let leaver = (1..5).find(|n| !owns(n)).unwrap();
+    assert_eq!(cluster.says_at(leaver, "SET cart:1 milk"), "+OK");
+    assert!(cluster.core(leaver).quorums().any(|(_, core)| core.owes()));
+    cluster.does(&format!("NODE DECOMMISSION {}", leaver + 1));
+    cluster.pass(60_000);
+    assert_eq!(cluster.core(0).catalog().register().len(), 3);
+}

@@ -277,6 +277,28 @@ fn rebalancing_gives_each_partition_a_replica_in_the_zone_of_its_leaders() {
 }
 
 #[test]
+fn what_is_short_of_a_replica_leaves_first_and_beside_an_operators_move() {
+    let mut catalog = catalog(&[""; 6], 4);
+    for (name, to) in [("k001", [1, 2, 4]), ("k003", [2, 4, 5])] {
+        catalog.announce_move(name, &to.map(NodeId));
+        catalog.end_move(name, catalog.epoch, false);
+    }
+    for node in [3, 5].map(NodeId) {
+        catalog.change(Change::Nodes(NodeChange::Leave { node, heir: None, awaited: true }));
+    }
+    let next = |it: &Catalog, able| it.next_move(able, &Room::default()).map(|it| it.name);
+    assert_eq!(next(&catalog, ALL).unwrap(), "default");
+    assert_eq!(next(&catalog, &|node| node.0 != 5).unwrap(), "k003");
+    let replica = catalog.get("k002").unwrap().partitions[0].replica_on(NodeId(1)).unwrap();
+    catalog.change(Change::Damaged { replicas: vec![replica] });
+    assert_eq!(catalog.announce_move("k001", &[1, 2, 6].map(NodeId)), Changed::Moving(3));
+    let planned = catalog.next_move(ALL, &Room::default()).unwrap();
+    assert_eq!(planned.name, "k002");
+    catalog.announce_move(&planned.name, &planned.to);
+    assert_eq!(next(&catalog, ALL), None);
+}
+
+#[test]
 fn a_wave_is_what_would_be_planned_one_by_one() {
     let (mut prng, mut longest) = (Prng::new(1), 0);
     for _ in 0..100 {
