@@ -40,6 +40,12 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+/// Else two names would be taken for one.
+fn is_text(name: &[u8]) -> Result<(), Reply> {
+    let wrong = |_| Reply::err("ERR Usernames must be UTF-8: ACL USERS shows those that there are");
+    core::str::from_utf8(name).map(drop).map_err(wrong)
+}
+
 impl Node {
     /// A user as it is now. Who is no other is `default`, which may do everything unless the catalog knows better.
     fn user(&self, name: &str) -> Option<Cow<'_, User>> {
@@ -316,9 +322,7 @@ impl Node {
         if name.is_empty() || name.contains(|c: char| c.is_whitespace() || c == '\0') {
             return Err(Reply::err("ERR Usernames can't contain spaces or null characters"));
         }
-        if name.as_bytes() != args.get(2) {
-            return Err(Reply::err("ERR Usernames must be UTF-8")); // Two would be taken for one.
-        }
+        is_text(args.get(2))?;
         let mut user = self.user(&name).map(Cow::into_owned).unwrap_or_default();
         let rules = crate::user::rules(args.iter().skip(3));
         for rule in rules.map_err(|why| Reply::err(format!("ERR {why}")))? {
@@ -342,6 +346,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) -> Result<(), Reply> {
         let names: BTreeSet<String> = args.iter().skip(2).map(text).collect();
+        args.iter().skip(2).try_for_each(is_text)?;
         if names.contains(DEFAULT) {
             return Err(Reply::err("ERR The 'default' user cannot be removed"));
         }

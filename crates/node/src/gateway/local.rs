@@ -190,6 +190,10 @@ impl Node {
         let numbered = !name.is_empty() && name.bytes().all(|b| b.is_ascii_digit());
         let keyspace = if numbered {
             match name.parse::<u64>() {
+                // `-select|1` would not know `01`.
+                _ if name.len() > 1 && name.starts_with('0') => {
+                    return Err(Reply::err("ERR invalid DB index"));
+                }
                 Ok(0) => "default".into(),
                 Ok(number) if number < DATABASES => format!("db{number}"),
                 _ => return Err(Reply::err("ERR DB index is out of range")),

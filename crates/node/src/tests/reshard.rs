@@ -556,7 +556,10 @@ fn names_that_would_mean_something_else_are_refused() {
             trio.run(0, 1, &[&format!("KEYSPACE CREATE k PARTITIONS 2 PARTITION BY {clauses}")]);
         assert!(said.starts_with("-ERR") && said.contains(why), "{said}");
     }
-    let words: [&[u8]; 3] = [b"ACL", b"SETUSER", b"m\xfcller"];
-    let said = trio.run_all(0, crate::ConnId(1), vec![words.into_iter().collect()]);
-    assert!(said.starts_with("-ERR Usernames must be UTF-8"), "{said}");
+    for verb in [b"SETUSER", b"DELUSER"] {
+        let words: [&[u8]; 3] = [b"ACL", verb, b"m\xfcller"];
+        let said = trio.run_all(0, crate::ConnId(1), vec![words.into_iter().collect()]);
+        assert!(said.starts_with("-ERR Usernames must be UTF-8"), "{said}");
+    }
+    assert_eq!(trio.run(0, 1, &["SELECT 01"]), "-ERR invalid DB index");
 }
