@@ -45,13 +45,17 @@ const MOST: u128 = 16;
 /// A write waits for a copy no longer than this part of a request's time: the copy may stand still.
 const PATIENCE: u32 = 5;
 
-/// Writes that wait for their round, per group.
+/// Writes that wait for their round.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Gathered(BTreeMap<GroupId, Waiting>);
+pub(crate) struct Gathered {
+    waiting: BTreeMap<GroupId, Waiting>,
+    /// If the catalog is led here: the next wave of moves begins no sooner.
+    next_wave: Instant,
+}
 
 impl Gathered {
     pub(crate) fn has(&self, id: GroupId) -> bool {
-        self.0.contains_key(&id)
+        self.waiting.contains_key(&id)
     }
 }
 
@@ -135,7 +139,7 @@ impl Node {
     /// Whether a group that is led here has room for another write.
     pub(crate) fn takes_writes(&self, group: &Group) -> bool {
         let id = group.info.group;
-        let gathered = self.gathered.0.get(&id).map_or(0, |waiting| waiting.bytes);
+        let gathered = self.gathered.waiting.get(&id).map_or(0, |waiting| waiting.bytes);
         let logged = group.rounds.inherited + group.rounds.bytes + group.queue.bytes();
         (gathered + logged) as u64 <= self.backlog_limit(id) && !self.spares_witness(group)
     }
@@ -144,7 +148,7 @@ impl Node {
     pub(crate) fn gather_write(&mut self, id: GroupId, body: Body) {
         assert!(body.session.is_some(), "nobody could be told what became of it");
         let is_urgent = !self.is_for_wave(&body.operation);
-        let waiting = self.gathered.0.entry(id).or_default();
+        let waiting = self.gathered.waiting.entry(id).or_default();
         waiting.is_urgent |= is_urgent;
         waiting.bytes += body.operation.bytes();
         waiting.scripts |= body.operation.has_scripts();
@@ -167,18 +171,19 @@ impl Node {
             let (writes, commit) = (waiting.bodies.len(), group.raft.commit_index());
             waiting.bytes >= ENOUGH || group.rounds.may_begin(writes, commit)
         };
-        let due: Vec<GroupId> = self.gathered.0.iter().filter(due).map(|(id, _)| *id).collect();
+        let due: Vec<GroupId> =
+            self.gathered.waiting.iter().filter(due).map(|(id, _)| *id).collect();
         for id in due {
             if self.holds_back(now, id) {
                 continue;
             }
             let (count @ 1.., swell) = self.fitting(id) else { continue };
-            let mut waiting = self.gathered.0.remove(&id).expect("just seen");
+            let mut waiting = self.gathered.waiting.remove(&id).expect("just seen");
             let (rest, patient_until) = (waiting.bodies.split_off(count), waiting.patient_until);
             self.begin_round(now, id, waiting, out);
             self.note_swell(swell);
             rest.into_iter().for_each(|body| self.gather_write(id, body));
-            if let Some(rest) = self.gathered.0.get_mut(&id).filter(|it| !it.scripts) {
+            if let Some(rest) = self.gathered.waiting.get_mut(&id).filter(|it| !it.scripts) {
                 rest.patient_until = patient_until;
                 self.timers.no_later(Timer::Rounds, now.mono + ROUND_TRIP); // That round may have been empty.
             }
@@ -188,12 +193,12 @@ impl Node {
     /// Entries were applied. Scripts that waited for that go at once: by the end of the turn the log may have grown
     /// again, and so every time while many keys expire.
     pub(crate) fn begin_scripts(&mut self, now: Now, id: GroupId, out: &mut Effects<Node>) {
-        if self.gathered.0.get(&id).is_some_and(|waiting| waiting.scripts)
+        if self.gathered.waiting.get(&id).is_some_and(|waiting| waiting.scripts)
             && self.groups[&id].rounds.held_until <= now.mono
             && self.groups[&id].may_rehearse(self.config.planted)
             && !self.holds_back(now, id)
         {
-            let waiting = self.gathered.0.remove(&id).expect("just seen");
+            let waiting = self.gathered.waiting.remove(&id).expect("just seen");
             self.begin_round(now, id, waiting, out);
         }
     }
@@ -209,7 +214,7 @@ impl Node {
         if !outruns && rest.is_none() {
             return self.awaits_wave(now, id);
         }
-        let waiting = self.gathered.0.get_mut(&id).expect("it is due");
+        let waiting = self.gathered.waiting.get_mut(&id).expect("it is due");
         let patience = self.config.request_timeout / PATIENCE;
         let until = *waiting.patient_until.get_or_insert(now.mono + patience);
         if now.mono < until {
@@ -242,7 +247,7 @@ impl Node {
             self.note_wave(now, id);
             sessions.truncate(sessions.len() - bodies.len());
             bodies.into_iter().for_each(|body| self.gather_write(id, body));
-            self.gathered.0.entry(id).and_modify(|rest| rest.patient_until = patient_until);
+            self.gathered.waiting.entry(id).and_modify(|rest| rest.patient_until = patient_until);
         }
         let mut term = None;
         if let Some(group) = self.groups.get_mut(&id) {

@@ -197,7 +197,7 @@ impl Node {
         out: &mut Effects<Node>,
     ) {
         let group = &self.groups[&id];
-        let step = it.next(group, self.rival(now, id).is_some(), self.config.planted);
+        let step = it.next(group, self.rivals(now, id).next().is_some(), self.config.planted);
         let hasty = self.config.planted.is(Mutant::MovedTooSoon)
             && *group.raft.voters() == replicas(&it.to);
         if hasty || step == Some(Step::Report) {
@@ -268,7 +268,7 @@ fn replicas(places: &[(NodeId, NodeId)]) -> NodeSet {
 }
 
 impl Move {
-    /// Goes by nothing but the group's own log and state, this move, and whether its leader [has a rival](Node::rival).
+    /// Goes only by the group's own log and state, this move, and whether its leader [has a rival](Node::rivals).
     fn next(&self, group: &Group, has_rival: bool, planted: Planted) -> Option<Step> {
         let (raft, state) = (&group.raft, &group.machine);
         // Whether an earlier leader has settled it is known once an entry of this term is applied. All that is

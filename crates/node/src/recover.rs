@@ -116,7 +116,6 @@ pub(crate) fn rebuild(
         said: Default::default(),
         gateway: Gateway::default(),
         gathered: Gathered::default(),
-        next_wave: Default::default(),
         unasked: BTreeSet::new(),
         awaited: BTreeSet::new(),
         logged,

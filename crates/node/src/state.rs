@@ -88,8 +88,6 @@ pub struct Node {
     pub(crate) gateway: Gateway,
     /// Client writes that are proposed when the turn ends.
     pub(crate) gathered: Gathered,
-    /// If the catalog is led here: the next wave of moves begins no sooner.
-    pub(crate) next_wave: Instant,
     pub(crate) swells: Vec<crate::gather::Swell>,
     /// The groups whose cores are asked about reads then, and whether a follower may answer those.
     pub(crate) unasked: BTreeSet<(GroupId, bool)>,

@@ -9,7 +9,7 @@
 //! it is done.
 
 use super::room::{Left, Room};
-use super::{Catalog, Keyspace, Nodes, Partition, Stage, Standing};
+use super::{Catalog, Keyspace, Move, Nodes, Partition, Stage, Standing};
 use crate::contract::Contract;
 use crate::quorum::is_leaderless;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -70,11 +70,14 @@ impl Catalog {
         }
         let (mut loads, mut left, mut all) = (self.loads(able), room.beside(self), Vec::new());
         let stays = |it: &Partition| it.members.iter().all(|it| self.register.is_member(it.1));
-        let vacates = is_busy && self.moves().any(|(of, it)| it.is_underway() && !stays(of));
+        let takes_off = |it: &Move| {
+            it.from.iter().any(|place| !it.to.contains(place) && !self.register.is_member(place.1))
+        };
+        let vacates = is_busy && self.moves().any(|(_, it)| it.is_underway() && takes_off(it));
         let mut due: Vec<_> = self.movable().filter(|(_, it)| !stays(it)).collect();
         let absent: Vec<NodeId> = self.register.leaving().filter(|node| !able(*node)).collect();
-        let is_whole = |it: &Partition| absent.iter().all(|node| it.replica_on(*node).is_none());
-        due.sort_by_cached_key(|(_, it)| it.damaged.is_empty() && is_whole(it));
+        let lost = |it: &Partition| absent.iter().filter_map(|node| it.sound_on(*node)).count();
+        due.sort_by_cached_key(|(_, it)| Reverse(it.damaged.len() + lost(it)));
         for of @ (keyspace, partition) in due {
             if all.len() == most || (vacates || !all.is_empty()) && !left.has_spare() {
                 break;

@@ -49,7 +49,9 @@ impl Partition {
         let mut witness = it.to.iter().filter(|(replica, _)| contract.is_witness(*replica));
         let agree =
             |side: &[_]| self.enough((&nodes(side), side), majority(side.len()), up).is_ok();
-        new.any(|place| !up(place.1) || self.damaged.contains(place))
+        // A repair goes to a node whatever its disk can take. If that leaves, another heals it.
+        let is_in_vain = |node| !register.is_member(node) && self.is_damaged(&it.from, node);
+        new.any(|place| !up(place.1) || self.damaged.contains(place) || is_in_vain(place.1))
             || witness.any(|place| self.damaged.contains(place))
             || is_plain && agree(&it.from) && !agree(&it.to)
             || !is_plain && Planned::of(self, it).preflight((keyspace, self), register, up).is_err()

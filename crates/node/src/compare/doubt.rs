@@ -104,17 +104,22 @@ impl Node {
 
     /// Whether a snapshot for the replica `to` would only bring the leader's state a second vote.
     pub(crate) fn would_break_tie(&self, now: Now, id: GroupId, to: NodeId) -> bool {
-        !self.groups[&id].compared.is_trusted && self.rival(now, id).is_some_and(|it| it != to)
+        !self.groups[&id].compared.is_trusted && self.rivals(now, id).any(|it| it != to)
     }
 
-    /// The voter with another sum than this leader's, while no majority says who is right. Not one that is gone, or that
-    /// does not trust itself.
-    pub(crate) fn rival(&self, now: Now, id: GroupId) -> Option<NodeId> {
+    /// The voters with another sum than this leader's, while no majority says who is right. Not those that are gone, or
+    /// do not trust themselves.
+    pub(crate) fn rivals(&self, now: Now, id: GroupId) -> impl Iterator<Item = NodeId> {
         let group = &self.groups[&id];
-        let node = group.compared.rival.filter(|it| self.can_judge(now, id, *it))?;
-        let rival = group.info.keyspace.replica_on(node)?;
-        let counts = group.raft.configuration().votes(rival) && !group.raft.shuns(rival);
-        (counts && !self.config.planted.is(Mutant::SpreadInDoubt)).then_some(rival)
+        let (sums, planted) = (&group.compared.sums, self.config.planted);
+        let first = group.compared.rival.filter(|_| !planted.is(Mutant::SpreadInDoubt));
+        let own = first.and(sums.get(&self.identity.node));
+        let more = sums.iter().filter(move |(_, sum)| own.is_some_and(|own| own != *sum));
+        let nodes = first.into_iter().chain(more.map(|(node, _)| *node));
+        nodes
+            .filter(move |node| self.can_judge(now, id, *node))
+            .filter_map(|node| group.info.keyspace.replica_on(node))
+            .filter(|it| group.raft.configuration().votes(*it) && !group.raft.shuns(*it))
     }
 
     /// The state is about to be copied: what its entries are to sum up to. Nothing is promised of one in doubt, which

@@ -24,7 +24,6 @@ impl Node {
         let fresh = self.gateway.conns[&id].fresh;
         if args.is(1, "create") && args.len() >= 3 {
             let (name, contract) = self.declarable(&args, 2)?;
-            contract.has_only_names().map_err(|why| Reply::err(format!("ERR {why}")))?;
             let needed = crate::level::needed(&contract, self.holders());
             if let Some(early) = self.too_early(now, needed) {
                 return self.refresh_or(now, id, args, early, out);
@@ -183,6 +182,9 @@ impl Node {
         let contract = contract::parse(&words, members)
             .and_then(|contract| contract::built(&contract, members).map(|()| contract))
             .map_err(|e| Reply::err(format!("ERR {e}")))?;
+        if !args.is(1, "restore") {
+            contract.has_only_names().map_err(|why| Reply::err(format!("ERR {why}")))?;
+        }
         Ok((name, contract))
     }
 

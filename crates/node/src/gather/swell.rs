@@ -21,7 +21,7 @@ pub(crate) struct Swell {
 impl Node {
     /// How many of a group's gathered writes may go now; one at least, unless such a round of its own is under way.
     pub(super) fn fitting(&mut self, id: GroupId) -> (usize, Swell) {
-        let (waiting, ceiling) = (&self.gathered.0[&id], self.config.tables.memory);
+        let (waiting, ceiling) = (&self.gathered.waiting[&id], self.config.tables.memory);
         let group = self
             .groups
             .get(&id)

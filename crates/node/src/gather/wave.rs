@@ -28,9 +28,9 @@ impl Node {
 
     /// Whether a round that is due waits for the next wave.
     pub(super) fn awaits_wave(&mut self, now: Now, id: GroupId) -> bool {
-        let waits = now.mono < self.next_wave && !self.gathered.0[&id].is_urgent;
+        let waits = now.mono < self.gathered.next_wave && !self.gathered.waiting[&id].is_urgent;
         if waits {
-            self.timers.no_later(Timer::Rounds, self.next_wave);
+            self.timers.no_later(Timer::Rounds, self.gathered.next_wave);
         }
         waits
     }
@@ -38,7 +38,7 @@ impl Node {
     /// A round has begun.
     pub(super) fn note_wave(&mut self, now: Now, id: GroupId) {
         if id == CATALOG_GROUP {
-            self.next_wave = now.mono + EACH * self.catalog().count();
+            self.gathered.next_wave = now.mono + EACH * self.catalog().count();
         }
     }
 }

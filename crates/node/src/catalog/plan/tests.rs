@@ -299,6 +299,36 @@ fn what_is_short_of_a_replica_leaves_first_and_beside_an_operators_move() {
 }
 
 #[test]
+fn the_fewest_replicas_go_first_and_beside_moves_that_keep_the_node() {
+    let mut catalog = catalog(&[""; 7], 3);
+    for name in ["k001", "k002"] {
+        catalog.announce_move(name, &[1, 2, 3, 4, 5].map(NodeId));
+        catalog.end_move(name, catalog.epoch, false);
+    }
+    catalog.announce_move("default", &[1, 2, 3, 4].map(NodeId));
+    let replica = catalog.get("k002").unwrap().partitions[0].replica_on(NodeId(1)).unwrap();
+    catalog.change(Change::Damaged { replicas: vec![replica] });
+    catalog.change(Change::Nodes(NodeChange::Leave {
+        node: NodeId(3),
+        heir: None,
+        awaited: false,
+    }));
+    let planned = catalog.next_move(&|node| node.0 != 3, &Room::default());
+    assert_eq!(planned.unwrap().name, "k002");
+}
+
+#[test]
+fn a_repair_is_given_up_if_its_node_leaves() {
+    let mut catalog = catalog(&[""; 4], 1);
+    let replica = catalog.get("default").unwrap().partitions[0].replica_on(NodeId(3)).unwrap();
+    catalog.change(Change::Damaged { replicas: vec![replica] });
+    assert_eq!(catalog.announce_move("default", &[1, 2, 3].map(NodeId)), Changed::Moving(3));
+    assert!(catalog.stalled(ALL).is_none());
+    catalog.change(Change::Nodes(NodeChange::Leave { node: NodeId(3), heir: None, awaited: true }));
+    assert!(catalog.stalled(ALL).is_some());
+}
+
+#[test]
 fn a_wave_is_what_would_be_planned_one_by_one() {
     let (mut prng, mut longest) = (Prng::new(1), 0);
     for _ in 0..100 {

@@ -333,6 +333,9 @@ fn two_against_two_are_a_dispute_as_well() {
     (0..3).for_each(|_| trio.period());
     assert!(trio.shown(0).disputed);
     assert!(trio.told(0, |event| matches!(event, Event::NoMajority { .. })) > 0);
+    let now = stdx::Now { mono: stdx::Instant(trio.now), ..Default::default() };
+    let rivals: stdx::NodeSet = trio.nodes[0].0.core().rivals(now, DEFAULT_GROUP).collect();
+    assert_eq!(rivals.len(), 2, "one may fall silent");
 }
 
 /// The other would know of no dispute, and fill the third.
