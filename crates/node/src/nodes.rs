@@ -349,9 +349,9 @@ impl Node {
         })
     }
 
-    /// Where it was so declared, who has been silent for too long leaves, as if somebody had said so: one at a time,
-    /// and only if what it holds can go elsewhere. If it comes back it is fenced, like any other that was struck out.
-    /// A second one leaves only if the first cannot without that, or holds no replica: it may wait with hints for this.
+    /// Where it was so declared, who has been silent for too long leaves, as if somebody had said so, if what it
+    /// holds can go elsewhere. If it comes back it is fenced, like any other that was struck out. While another leaves,
+    /// only if that cannot without it, or holds no replica any more: it may be waiting with hints for this one.
     fn give_up_lost(&mut self, now: Now) -> Option<Change> {
         let patience = self.config.replace_after?;
         let me = self.identity.node;

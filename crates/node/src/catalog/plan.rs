@@ -6,7 +6,7 @@
 //!
 //! One partition is planned at a time: `placement` plans all partitions of one keyspace at once, with as
 //! many replicas each; here every keyspace has its own number, and each step must still be right when the one before
-//! it is done.
+//! it is done. Only away from nodes that leave are several planned in one look, as a wave (`gather::wave`).
 
 use super::room::{Left, Room};
 use super::{Catalog, Keyspace, Move, Nodes, Partition, Stage, Standing};
@@ -62,7 +62,7 @@ pub(crate) type Able<'a> = &'a dyn Fn(NodeId) -> bool;
 impl Catalog {
     /// What is to be moved next, if nothing is on its way. Away from nodes that leave also beside small moves, which
     /// mostly wait for round trips, and one beside any that an operator has begun: until it is over, partitions may be
-    /// short of a replica. Those that are go first. Each is what would be planned once the ones before are announced.
+    /// short of a replica. Who lacks most goes first. Each is what would be planned once the ones before are announced.
     pub(crate) fn next_moves(&self, able: Able<'_>, room: &Room, most: usize) -> Vec<Planned> {
         let is_busy = self.is_busy(able);
         if is_busy && self.register.leaving().next().is_none() {

@@ -17,7 +17,7 @@ use stdx::{Duration, Now};
 const EACH: Duration = Duration::from_micros(32);
 
 impl Node {
-    /// Whether no client waits for a write. Not so for a move of registers: their requests wait for its end.
+    /// Whether it begins or ends a move under Raft. Others are not held: requests to registers wait for their end.
     pub(super) fn is_for_wave(&self, operation: &Operation) -> bool {
         let Operation::Catalog(change) = operation else { return false };
         let (Change::MoveAsPlanned { name, .. } | Change::Moved { name, .. }) = &**change else {
