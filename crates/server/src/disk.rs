@@ -242,8 +242,7 @@ fn unless_gone<T: Default>(done: io::Result<T>) -> io::Result<T> {
 
 impl Disk for FileDisk {
     fn list(&mut self) -> Result<Vec<(String, u64)>, DiskError> {
-        let needed =
-            |name: &str| storage::log::is_its_own(name) && self.handles.open(name).is_none();
+        let needed = |name: &str| storage::log::is_its_own(name) && !self.handles.has_opened(name);
         let mut all =
             unless_gone(files_in(&self.folder, needed)).map_err(self.failed("list", ""))?;
         all.retain(|(name, _)| !self.handles.is_displaced(name, &self.folder.join(name)));
@@ -296,12 +295,13 @@ impl Disk for FileDisk {
     /// an earlier life: a start needs their room.
     fn remove(&mut self, file: &str) -> Result<(), DiskError> {
         if self.handles.has_closed(file) {
-            unless_gone(self.handle(file, false).map(drop)).map_err(self.failed("remove", file))?;
+            let _ = self.handle(file, false); // If it is opened no more, its blocks go at once.
         }
         let path = self.folder.join(file);
-        let (is_displaced, last) =
-            (self.handles.is_displaced(file, &path), self.handles.remove(file));
-        if !is_displaced {
+        // A name that leads nowhere is nobody else's file, and would keep the next start from listing any.
+        let is_anothers = self.handles.is_displaced(file, &path) && path.metadata().is_ok();
+        let last = self.handles.remove(file);
+        if !is_anothers {
             unless_gone(std::fs::remove_file(path)).map_err(self.failed("remove", file))?;
         }
         if let Some(last) = last.and_then(Arc::into_inner) {

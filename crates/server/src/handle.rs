@@ -231,12 +231,14 @@ fn open(
 ) -> Result<Opened<node::Node, Log<Braked>>, StartError> {
     let failed = |e: &dyn std::fmt::Display| StartError::Log(options.dir.clone(), e.to_string());
     let disk = Braked::new(disk, options.brake.clone());
+    // First: the tables of the last life may have filled the disk, and opening the log writes to it.
+    let mut engine = Tables::open(options)?;
     let log = Log::open(disk, options.log).map_err(|e| failed(&e))?;
     let mut config = options.config.clone();
     if log.0.next() == log.1.start {
         config.invitation = begin(rng.next_u64())?.or(config.invitation);
     }
-    let (mut engine, now) = (Tables::open(options)?, clock::within(options.clock_error));
+    let now = clock::within(options.clock_error);
     let fill = &mut |ask| engine.carry_out(ask).map_err(|e| e.to_string());
     let opened = node::start(log, config, now, rng, Some(fill), &mut |_, _| {});
     let node::Opened { host, log, events } = opened.map_err(|e| match e {

@@ -101,18 +101,26 @@ pub(crate) fn serve<P: Served>(
 async fn accept(listener: TcpListener, router: Router) -> Infallible {
     let reserve = Arc::new(Semaphore::new(crate::descriptors::for_strangers()));
     let mut lobby = Lobby::new(listener, CONNECTIONS);
+    // Who has no seat goes at once: many more may be accepted before any task runs.
+    let visit = |stream, from| {
+        let needs_one = !crate::descriptors::can_spare(&stream);
+        let seat = needs_one.then(|| Arc::clone(&reserve).try_acquire_owned()).transpose();
+        let seated = seat.map(|seat| (seat, converse(stream, from, router.clone())));
+        async {
+            if let Ok((_seat, conversation)) = seated {
+                conversation.await;
+            }
+        }
+    };
     loop {
-        lobby
-            .next(|stream, from| converse(stream, from, router.clone(), Arc::clone(&reserve)))
-            .await;
+        lobby.next(visit).await;
     }
 }
 
-async fn converse(stream: TcpStream, from: SocketAddr, router: Router, reserve: Arc<Semaphore>) {
-    let seat = (!crate::descriptors::can_spare(&stream)).then(|| reserve.try_acquire());
+async fn converse(stream: TcpStream, from: SocketAddr, router: Router) {
     let tuned = tune(&stream)
         .and_then(|()| socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(UNREAD)));
-    if matches!(seat, Some(Err(_))) || tuned.is_err() {
+    if tuned.is_err() {
         return;
     }
     let service = hyper::service::service_fn(|mut request| {

@@ -101,6 +101,10 @@ impl Handles {
         self.closed.contains_key(name)
     }
 
+    pub(super) fn has_opened(&self, name: &str) -> bool {
+        self.open.contains_key(name) || self.has_closed(name)
+    }
+
     /// Whether the file that was opened by this name, if any was, is no longer found by it.
     pub(super) fn is_displaced(&self, name: &str, path: &Path) -> bool {
         let closed = || self.closed.get(name).is_some_and(|it| *it != inode(path.metadata()));

@@ -247,3 +247,37 @@ fn many_files_are_used_with_few_descriptors() {
     (0..20).for_each(|n| disk.remove(&n.to_string()).unwrap());
     assert_eq!(disk.list().unwrap(), []);
 }
+
+/// Else every roll call would fail from then on, and so would the next start.
+#[test]
+fn a_segment_whose_link_leads_nowhere_now_is_missed_and_removed() {
+    for is_closed in [false, true] {
+        let (dir, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (link, file) = (dir.path().join("wal-000001"), elsewhere.path().join("moved"));
+        std::fs::write(&file, b"abc").unwrap();
+        std::os::unix::fs::symlink(&file, &link).unwrap();
+        let mut disk = FileDisk::open(dir.path()).unwrap().sparing(2);
+        disk.read_at("wal-000001", 0, &mut [0]).unwrap();
+        for other in ["a", "b"].into_iter().filter(|_| is_closed) {
+            disk.write_at(other, 0, b"x").unwrap();
+        }
+        assert_eq!(disk.handles.has_closed("wal-000001"), is_closed);
+        std::fs::remove_file(&file).unwrap();
+        assert!(disk.list().unwrap().iter().all(|(name, _)| name != "wal-000001"));
+        disk.remove("wal-000001").unwrap();
+        assert!(!link.is_symlink());
+    }
+}
+
+#[test]
+fn a_file_that_cannot_be_opened_any_more_is_removed_all_the_same() {
+    use std::os::unix::fs::PermissionsExt;
+    let dir = tempfile::tempdir().unwrap();
+    let mut disk = FileDisk::open(dir.path()).unwrap().scratch().sparing(2);
+    (0..3).for_each(|n| disk.write_at(&n.to_string(), 0, &[n]).unwrap());
+    assert_eq!(open(&disk), [1, 2]);
+    // That does not stop root, for whom this test shows nothing.
+    std::fs::set_permissions(dir.path().join("0"), PermissionsExt::from_mode(0o0)).unwrap();
+    disk.remove("0").unwrap();
+    assert!(!dir.path().join("0").exists());
+}

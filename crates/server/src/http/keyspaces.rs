@@ -23,9 +23,10 @@ use axum::routing::any;
 use serde_json::{Map, Value, json};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::os::fd::AsRawFd;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use wire::resp::{self, Incoming, Reply, ReplyParser};
@@ -142,14 +143,21 @@ fn command<'a>(
     Some(words.chain(clauses.into_iter().flatten()).collect())
 }
 
+/// A socket, unless it has taken a descriptor of those that are kept for files.
+fn spared<T: AsRawFd>(socket: T) -> io::Result<T> {
+    let may_stay = crate::descriptors::can_spare(&socket);
+    may_stay.then_some(socket).ok_or_else(|| io::Error::other("too many connections"))
+}
+
 /// Two ends of a connection that nobody else has.
 async fn pair() -> io::Result<(TcpStream, TcpStream)> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-    let one = TcpStream::connect(listener.local_addr()?).await?;
+    let listener = spared(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?)?;
+    let socket = spared(TcpSocket::new_v4()?)?;
+    let one = socket.connect(listener.local_addr()?).await?;
     loop {
         let (other, from) = listener.accept().await?;
         if from == one.local_addr()? {
-            return Ok((one, other)); // And not of somebody who tried this port.
+            return Ok((one, spared(other)?)); // And not of somebody who tried this port.
         }
     }
 }

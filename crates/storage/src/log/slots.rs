@@ -143,7 +143,8 @@ impl Slots {
         disk: &mut impl Disk,
         is_missing: impl Fn(u32) -> bool,
     ) {
-        for (slot, _) in self.ready.extract_if(.., |(slot, _)| is_missing(*slot)) {
+        let begun = self.filling.take_if(|(slot, _)| is_missing(*slot));
+        for (slot, _) in self.ready.extract_if(.., |(slot, _)| is_missing(*slot)).chain(begun) {
             let _ = disk.remove(&name(slot)); // Closes it.
         }
     }

@@ -144,3 +144,19 @@ fn the_roll_call_finds_a_file_that_was_cut_and_has_grown_again() {
     assert_eq!(flaw.reason, "it was cut short");
     heals(log, &flaw);
 }
+
+#[test]
+fn the_roll_call_misses_a_spare_that_is_half_prepared() {
+    let config = storage::LogConfig { piece_bytes: 4096, ..config(4 * 4096) };
+    let (mut log, _, _) = open(SimDisk::new(), config).unwrap();
+    write(&mut log, 1, 40);
+    let before = log.disk_mut().list().unwrap();
+    log.maintain().unwrap();
+    let mut files = log.disk_mut().list().unwrap().into_iter();
+    let (spare, len) = files.find(|it| before.iter().all(|known| known.0 != it.0)).unwrap();
+    assert_eq!(len, 4096);
+    log.disk_mut().remove(&spare).unwrap();
+    assert!(!log.call_roll());
+    write(&mut log, 60, 400);
+    assert!(log.segments() > 1 && log.disk().content(&spare).is_none());
+}
