@@ -139,7 +139,7 @@ fn restore(args: &Restore, parts: &[Part], several: bool) -> Result<(), Failure>
         target.fill(&name, id, state)?;
     }
     target.partitions(before)?;
-    target.open()?;
+    target.open_filled(&wanted)?;
     let all: u64 = wanted.iter().map(|it| it.keys).sum();
     let place = match parts.len() {
         1 => format!("as of position {}", wanted[0].at),

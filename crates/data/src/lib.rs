@@ -85,7 +85,7 @@ pub use spec::{
     unknown, wrong_arity,
 };
 pub use subcommands::{Sub, full_name, help, subcommand};
-pub use transaction::{Transaction, too_long};
+pub use transaction::{Transaction, shortened, too_long};
 pub use value::{
     Collection, Hash, Head, Id, Kind, List, Pending, Progress, Set, SortedSet, Stream, Value,
 };

@@ -175,10 +175,19 @@ impl Db {
     }
 
     fn load(&mut self, part: Part, may_be_forged: bool) -> Result<(), WireError> {
+        const FORGED: WireError = WireError::Invalid("value whose parts do not agree");
         let came_in_parts = self.is_assembling();
-        let Some((key, entry)) = self.assemble(part)? else { return Ok(()) };
-        if may_be_forged && !entry.value.is_sound(came_in_parts) {
-            return Err(WireError::Invalid("value whose parts do not agree"));
+        let is_strict = may_be_forged && self.edition() >= Edition::Eighteenth;
+        let Some((key, entry)) = self.assemble(part)? else {
+            // What has come so far is in each snapshot.
+            let is_forged = |it: &Entry| it.value.is_bloated() || !it.value.do_parts_agree();
+            let forged = self.arriving.take_if(|it| is_strict && is_forged(&it.1));
+            return forged.map_or(Ok(()), |_| Err(FORGED));
+        };
+        if is_strict && entry.value.is_bloated()
+            || may_be_forged && !entry.value.is_sound(came_in_parts)
+        {
+            return Err(FORGED);
         }
         if self.append(key, entry) { Ok(()) } else { Err(WireError::Invalid("key given twice")) }
     }

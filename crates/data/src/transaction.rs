@@ -199,7 +199,7 @@ fn is_a_page(args: &Args, reply: &Reply) -> bool {
 }
 
 /// What stands for a reply that weighs more than `room`. An error must not turn into "done".
-fn shortened(reply: Reply, room: usize) -> Reply {
+pub fn shortened(reply: Reply, room: usize) -> Reply {
     let Reply::Error(mut text) = reply else { return too_long(reply.weight(), room) };
     text.truncate(text.floor_char_boundary(SHORT - Reply::Null.weight()));
     Reply::Error(text)

@@ -28,6 +28,8 @@ const REMOVED: usize = 32;
 const DIGIT: usize = 2;
 /// A pending entry that may be claimed.
 const CLAIM: usize = 2_048;
+/// An argument that a script passes: as a key it is checked against rights and KEYS, and looked up.
+const ARGUMENT: usize = 256;
 /// A step of a script.
 const STEP: u64 = 32;
 /// What it took to build Lua's libraries for each script, as older binaries do.
@@ -116,6 +118,27 @@ impl Work {
 
     pub(crate) fn removed(&self, count: usize) {
         self.bytes(count * REMOVED);
+    }
+
+    /// What was free before the eighteenth edition.
+    pub(crate) fn surcharge(&self, units: usize) {
+        if self.edition >= Edition::Eighteenth {
+            self.bytes(units);
+        }
+    }
+
+    pub(crate) fn arguments(&self, count: usize) {
+        self.surcharge(count * ARGUMENT);
+    }
+
+    /// So many groups or consumers of a stream were looked up, to be shown or not.
+    pub(crate) fn listed(&self, count: usize) {
+        self.surcharge(count * CLAIM);
+    }
+
+    /// An element was hashed for its place in a scan.
+    pub(crate) fn hashed(&self, bytes: &[u8]) {
+        self.surcharge(bytes.len() / COPIED);
     }
 
     pub(crate) fn script(&self, steps: u64) {

@@ -99,8 +99,7 @@ impl Leaderless {
                 last = hash - 1;
                 break;
             }
-            let ranges = held.known.standing.values().map(|it| it.after.pieces());
-            bytes += key.len() + crate::message::RANGE * ranges.sum::<usize>();
+            bytes += key.len() + crate::message::RANGE * crate::log::before(&held.known);
             keys.push((key.clone(), outline(&held.known)));
         }
         assert!(first <= last, "a list that ends before it begins");

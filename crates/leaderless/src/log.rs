@@ -44,17 +44,23 @@ pub(crate) struct Log {
 }
 
 impl Record {
-    /// About how long it is: beside keys and values, little is in it.
+    /// About how long it is: beside keys, values and what comes before these, little is in it.
     pub fn size(&self) -> u64 {
         size(self)
     }
 }
 
+/// How many ranges of dots say what comes before the values that stand.
+pub(crate) fn before(known: &Known) -> usize {
+    known.standing.values().map(|it| it.after.pieces()).sum()
+}
+
 fn size(record: &Record) -> u64 {
     const FRAME: usize = 32;
+    const RANGE: usize = 16; // As in memory, for which this stands too.
     let values = |known: &Known| -> usize {
         let lengths = known.standing.values().map(|v| v.value.as_ref().map_or(0, |v| v.len()));
-        lengths.map(|length| length + FRAME).sum()
+        lengths.map(|length| length + FRAME).sum::<usize>() + RANGE * before(known)
     };
     let bytes = match record {
         Record::Key { key, known } | Record::Hint { key, known, .. } => key.len() + values(known),

@@ -216,7 +216,7 @@ pub(crate) const RANGE: usize = 8;
 /// Of a key and the values that stand.
 pub(crate) fn bytes(key: &[u8], known: &Known) -> usize {
     let values = known.standing.values().flat_map(|it| &it.value);
-    key.len() + values.map(|it| it.len()).sum::<usize>()
+    key.len() + values.map(|it| it.len()).sum::<usize>() + RANGE * crate::log::before(known)
 }
 
 impl Message {

@@ -45,6 +45,7 @@ mod vm;
 pub use cache::Cache;
 pub use heap::Heap;
 pub use number::general;
+pub use price::spelling;
 pub use table::Table;
 pub use value::{Str, Value};
 pub use vm::{Failure, Fault, Host, Limits, Vm, check};

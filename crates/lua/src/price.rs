@@ -39,11 +39,16 @@ impl Vm<'_> {
             }
             key => table.next(key),
         };
-        let from = if let Value::Number(from) = key { *from as usize } else { 0 };
-        let to = match &found {
-            Some((Value::Number(to), _)) => *to as usize,
-            _ => table.len(),
+        // Whatever is no place in the list comes behind it; older editions take some of that for its beginning.
+        let is_exact = self.edition >= Edition::Eighteenth;
+        let place = |key: &Value| match *key {
+            Value::Number(it) if !is_exact || it >= 1.0 && libm::trunc(it) == it => {
+                Some(it as usize)
+            }
+            _ => None,
         };
+        let from = place(key).unwrap_or(if is_exact && !key.is_nil() { table.len() } else { 0 });
+        let to = found.as_ref().and_then(|(key, _)| place(key)).unwrap_or(table.len());
         self.spend(1 + to.min(table.len()).saturating_sub(from) / 8)?;
         Ok(found)
     }
@@ -126,8 +131,8 @@ impl Vm<'_> {
     }
 }
 
-/// See [`Vm::spell`].
-pub(crate) fn spelling(value: &Value) -> Option<usize> {
+/// The steps that it takes to make text of a value, if it is a number.
+pub fn spelling(value: &Value) -> Option<usize> {
     let Value::Number(it) = *value else { return None };
     let is_usual = it.abs() < 1e14 && libm::trunc(it) == it;
     Some(if is_usual { 1 } else { 8 + libm::frexp(it).1.unsigned_abs() as usize / 8 })

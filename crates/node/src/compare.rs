@@ -75,6 +75,7 @@ impl Node {
         self.timers.set(Timer::Compare, Some(now.mono + PERIOD));
         self.begin_scan(now, out);
         self.save_users(out); // If something was in the way.
+        self.lift_fences(now, out); // After a start `default` may catch up later than the catalog.
         // Only those of which something is new since all replicas were equal.
         for id in core::mem::take(&mut self.census.unsettled) {
             self.ask_for_sums(now, id, out);

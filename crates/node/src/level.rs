@@ -62,6 +62,7 @@
 //! | 41 | over quorums that meet, replicas number their configurations, and a move goes through a joint one |
 //! | 42 | a node that leaves is struck out by its farewell, or when it was given up |
 //! | 43 | one that was given up and is back is awaited again |
+//! | 44 | entries of the eighteenth edition; a keyspace's move passes over no partition that is going elsewhere |
 //!
 //! Quiet groups and reads at followers are older than levels: their nodes say and hear level 1 and use them pair by
 //! pair, before it is in force. So do the founders of a new cluster vouch for their logs.
@@ -76,7 +77,7 @@ use protocol::Effects;
 use stdx::{Edition, Mutant, NodeId, Now, Position};
 
 /// The highest level that this code speaks.
-pub const LEVEL: u16 = 43;
+pub const LEVEL: u16 = 44;
 
 /// The newest rules for entries that all nodes know at a level.
 pub(crate) fn edition(level: u16) -> Edition {
@@ -97,7 +98,8 @@ pub(crate) fn edition(level: u16) -> Edition {
         33..=36 => Edition::Fourteenth,
         37 => Edition::Fifteenth,
         38 => Edition::Sixteenth,
-        _ => Edition::Seventeenth,
+        39..=43 => Edition::Seventeenth,
+        _ => Edition::Eighteenth,
     }
 }
 
@@ -265,6 +267,8 @@ pub(crate) const JOINT_QUORUMS: u16 = 41;
 pub(crate) const FAREWELLS: u16 = 42;
 /// And word that one who was given up is back.
 pub(crate) const RETURNS: u16 = 43;
+/// And that the move of a keyspace is refused while one of its partitions is on its way elsewhere.
+pub(crate) const WHOLE_MOVE: u16 = 44;
 /// And replicas that are even over zones.
 pub(crate) const EVEN_ZONES: u16 = 29;
 /// And rounds for reads that wake no follower.

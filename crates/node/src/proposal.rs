@@ -48,6 +48,7 @@ fn mark(edition: Edition) -> u64 {
         Edition::Fifteenth => 0x4d,
         Edition::Sixteenth => 0x4e,
         Edition::Seventeenth => 0x4f,
+        Edition::Eighteenth => 0x50,
     }
 }
 

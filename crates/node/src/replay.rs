@@ -203,6 +203,8 @@ impl Replay {
 
     /// The state in chunks of about so many bytes, for [`crate::Load::Chunk`]: at least one.
     pub fn chunks(mut self, max_bytes: usize) -> impl Iterator<Item = Vec<u8>> {
+        // Amid a restore or a merge, a value may have come in part: that is no key, and no restore ends so.
+        self.machine.keys_mut().into_iter().for_each(|keys| keys.db.discard(&[], true));
         self.machine.freeze();
         let mut first = Some(Db::empty_chunk());
         core::iter::from_fn(move || {

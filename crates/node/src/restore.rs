@@ -123,6 +123,11 @@ impl Keys {
                     }
                 })
             }
+            Load::Whole { .. }
+                if self.db.is_assembling() && self.db.edition() >= Edition::Eighteenth =>
+            {
+                Err(refused(format_args!("the last chunk that is here ends amid a value")))
+            }
             Load::Whole { backup, chunks } => match &mut self.loading {
                 Some(loading) if loading.backup == *backup && loading.next == *chunks => {
                     loading.whole = true;

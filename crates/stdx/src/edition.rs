@@ -52,11 +52,15 @@ pub enum Edition {
     /// Level 39: a piece of a split or merge that comes late does not bring its time along; a restore refuses
     /// values whose parts do not agree.
     Seventeenth,
+    /// Level 44: scripts pay for their results and for the number of their calls' arguments, and no more for a list
+    /// when they go through the names beside it; more commands pay for what they pass; empty arguments of those who
+    /// wait count; a long error stays one; a restore ends amid no value, and keeps no forged part of one.
+    Eighteenth,
 }
 
 impl Edition {
     /// From the oldest to the newest.
-    pub const ALL: [Edition; 17] = [
+    pub const ALL: [Edition; 18] = [
         Edition::First,
         Edition::Second,
         Edition::Third,
@@ -74,9 +78,10 @@ impl Edition {
         Edition::Fifteenth,
         Edition::Sixteenth,
         Edition::Seventeenth,
+        Edition::Eighteenth,
     ];
     /// What a new cluster goes by.
-    pub const NEWEST: Edition = Edition::Seventeenth;
+    pub const NEWEST: Edition = Edition::Eighteenth;
 
     /// Whether entries are bounded (docs/decisions/2026-12-17-scripts.md#strict-entries).
     pub fn is_strict(self) -> bool {

@@ -85,8 +85,12 @@ impl<'a> Target<'a> {
             }
         }
         if !self.is_closed()? {
+            // If it is cut as the backup is, it was rather opened before all was there than merged and split again.
+            let is_alike = are_alike(&partitions(&mut self.client, name)?.cut, cut_of(contract));
+            let was_filled =
+                |all: &Vec<Status>| is_of(all, wanted) || !is_alike && is_left_of(all, wanted);
             // One over quorums does not know the question.
-            let Some(all) = self.statuses().ok().filter(|all| is_left_of(all, wanted)) else {
+            let Some(all) = self.statuses().ok().filter(was_filled) else {
                 return Err(format!(
                     "keyspace {name} exists already: drop it first; or, to restore only another, name its folder"
                 ));
@@ -161,6 +165,17 @@ impl<'a> Target<'a> {
             return Err(format!("keyspace {name} was opened, split or dropped meanwhile"));
         }
         Ok(now.names)
+    }
+
+    /// Serves it, unless it was dropped since its first partition was filled, and another restore has begun.
+    pub(super) fn open_filled(&mut self, wanted: &[Wanted]) -> Result<(), Failure> {
+        if !is_of(&self.statuses()?, wanted) {
+            return Err(format!(
+                "keyspace {} was dropped or filled by another meanwhile",
+                self.name
+            ));
+        }
+        self.open()
     }
 
     /// A restore that was cut off early has left a declaration: what for shows only once that is through.
@@ -276,7 +291,7 @@ impl<'a> Target<'a> {
         self.load(it, (NOTHING, 0), std::iter::once(node::no_keys()))
     }
 
-    pub(super) fn open(&mut self) -> Result<(), Failure> {
+    fn open(&mut self) -> Result<(), Failure> {
         self.say("OPEN", self.name, &[])?;
         let _ = is_up_to_date(&mut self.client); // So that it is served here at once.
         Ok(())

@@ -110,6 +110,7 @@ pub fn offers(db: &Db, cx: Context, args: &Args, key: &[u8]) -> bool {
     view.get(key).is_some_and(|entry| match group {
         Some(Group::List) => entry.collection::<List>().is_ok(),
         Some(Group::Stream) => entry.collection::<Stream>().is_ok_and(|stream| {
+            db.work().surcharge(args.bytes_len());
             Reading::parse(args).is_ok_and(|reading| reading.finds(args, key, stream))
         }),
         _ => entry.collection::<SortedSet>().is_ok(),

@@ -64,6 +64,9 @@ impl Options {
     }
 }
 
+/// Work for each byte that a bad payload unfolds to. A good one is paid for where it is stored.
+const IN_VAIN: usize = 8;
+
 fn restore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let options = Options::parse(args)?;
     let name = args.get(1);
@@ -75,6 +78,8 @@ fn restore(db: &mut Writer<'_>, args: &Args) -> Result<Reply, Reply> {
     let body = rdb::open(args.get(3), db.view().edition())
         .ok_or_else(|| Reply::err("ERR DUMP payload version or checksum are wrong"))?;
     let value = rdb::value(body, db.max_value().saturating_mul(UNFOLDED), db.max_value())
+        .inspect_err(|unfolded| db.work().surcharge(unfolded * IN_VAIN))
+        .ok()
         .filter(|_| rdb::is_known(body, db.view().edition()))
         .ok_or_else(|| Reply::err("ERR Bad data format"))?;
     let from = if options.absolute { 0 } else { db.cx().now_ms };

@@ -106,6 +106,7 @@ pub(super) fn elements<const W: usize>(
     let mut found = Vec::new();
     let next = scan(cursor, count, &mut |element| {
         work.elements(1);
+        work.hashed(element[0]);
         if options.names(element[0], work) {
             found.extend(show(element));
         }

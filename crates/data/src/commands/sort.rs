@@ -4,7 +4,7 @@ use super::repeats::Room;
 use super::{integer, key, rows, syntax};
 use crate::entry::{Entry, wrong_type};
 use crate::number;
-use crate::script::Reach;
+use crate::script::{Named, Reach};
 use crate::spec::{Group, Keys, Run};
 use crate::value::{Collection, Hash, Kind, List, Value};
 use crate::work::Work;
@@ -100,7 +100,7 @@ impl Order<'_> {
 /// The state while it is sorted.
 struct Sorter<'a> {
     args: &'a Args,
-    reach: Reach,
+    named: Named<'a>,
     max_value: usize,
     edition: Edition,
     work: &'a Work,
@@ -125,7 +125,7 @@ impl<'a> Sorter<'a> {
             None => (rest, None),
         };
         let key = [&pattern[..star], element, behind].concat();
-        if self.misses || !self.reach.covers(&[self.args.get(1)], &key, self.is_foreign) {
+        if self.misses || !self.named.covers(&key, self.is_foreign) {
             let (key, name) = (String::from_utf8_lossy(&key), String::from_utf8_lossy(pattern));
             return Err(self.work.hinder(Reply::err(format!(
                 "CROSSSLOT SORT by {name} looks at '{key}', which may be in another place: give it the same beginning \
@@ -239,7 +239,7 @@ impl<'a> Sorter<'a> {
 fn read(db: &crate::View<'_>, args: &Args, reach: Reach) -> Result<Reply, Reply> {
     let sorter = Sorter {
         args,
-        reach,
+        named: Named::new(reach, [args.get(1)]),
         max_value: db.max_value(),
         edition: db.edition(),
         work: db.work(),
@@ -256,7 +256,7 @@ fn store(db: &mut crate::Writer<'_>, args: &Args, reach: Reach) -> Result<Reply,
     let seen = &*db;
     let sorter = Sorter {
         args,
-        reach,
+        named: Named::new(reach, [args.get(1)]),
         max_value: seen.max_value(),
         edition: seen.view().edition(),
         work: seen.work(),

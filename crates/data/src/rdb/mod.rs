@@ -74,11 +74,11 @@ pub(crate) fn dump(value: &Value) -> Vec<u8> {
 
 /// The value that a body of [`open`] is, if it is one and has no more than `most` bytes in memory. None of its
 /// strings unfolds beyond `longest`: a snapshot does not cut them, and its chunks must fit a frame between nodes.
-pub(crate) fn value(body: &[u8], most: usize, longest: usize) -> Option<Value> {
+/// Else how many bytes it has unfolded in vain.
+pub(crate) fn value(body: &[u8], most: usize, longest: usize) -> Result<Value, usize> {
     let mut from = read::Source::new(body, most);
     from.longest = longest;
-    let value = from.value()?;
-    (from.is_empty() && !value.is_gone()).then_some(value)
+    from.value().filter(|value| from.is_empty() && !value.is_gone()).ok_or(most - from.room)
 }
 
 /// Whether the form of such a body is known.

@@ -13,7 +13,7 @@ const EACH: usize = 24;
 #[derive(Debug)]
 pub(super) struct Source<'a> {
     rest: &'a [u8],
-    room: usize,
+    pub(super) room: usize,
     /// No string unfolds to more.
     pub(super) longest: usize,
 }
@@ -101,7 +101,10 @@ impl<'a> Source<'a> {
     ) -> Option<Items> {
         let packed = self.string()?;
         let mut from = Source::new(&packed, self.room);
-        let items = unpack(&mut from)?;
+        let Some(items) = unpack(&mut from) else {
+            self.room = from.room;
+            return None;
+        };
         items.iter().try_for_each(|item| self.claim(item.len()))?;
         from.is_empty().then_some(items)
     }

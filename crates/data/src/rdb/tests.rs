@@ -74,7 +74,7 @@ fn what_is_dumped_comes_back_the_same() {
         values(seed).each(|key, entry| {
             let payload = dump(&entry.value);
             let back = value(open(&payload, Edition::NEWEST).unwrap(), usize::MAX, usize::MAX);
-            let back = back.unwrap_or_else(|| panic!("seed {seed}: {key:?} is not restored"));
+            let back = back.unwrap_or_else(|_| panic!("seed {seed}: {key:?} is not restored"));
             back.check();
             assert_eq!(dump(&back).len(), payload.len(), "seed {seed}: {key:?}");
             assert_eq!(back.type_name(), entry.value.type_name());
@@ -114,7 +114,7 @@ fn damaged_payloads_are_refused_or_read_within_bounds() {
                 _ => body[at] ^= 1 << prng.below(8),
             }
         }
-        if let Some(value) = value(&body, MOST, MOST) {
+        if let Ok(value) = value(&body, MOST, MOST) {
             assert!(value.bytes_len() <= 2 * MOST, "{} bytes of {body:?}", value.bytes_len());
             value.check();
         }
@@ -136,14 +136,14 @@ fn what_would_unfold_too_far_is_refused() {
     };
     let len = 1 + 20_000 * 264;
     let unfolds = |longest| {
-        value(open(&bomb(len), Edition::NEWEST).unwrap(), 2 * len as usize, longest).is_some()
+        value(open(&bomb(len), Edition::NEWEST).unwrap(), 2 * len as usize, longest).is_ok()
     };
     assert!(unfolds(len as usize) && !unfolds(len as usize - 1));
     for (len, most) in
         [(len, MOST), (200 << 20, MOST), (len - 1, usize::MAX), (len + 1, usize::MAX)]
     {
         assert!(
-            value(open(&bomb(len), Edition::NEWEST).unwrap(), most, most).is_none(),
+            value(open(&bomb(len), Edition::NEWEST).unwrap(), most, most).is_err(),
             "{len} of {most}"
         );
     }

@@ -1,5 +1,6 @@
 //! Replies to values and back, as Redis converts them.
 
+use super::redis::BYTES_A_STEP;
 use lua::{Heap, Value};
 use stdx::Bytes;
 use wire::resp::Reply;
@@ -8,6 +9,8 @@ use wire::resp::Reply;
 const DEPTH: usize = 12;
 /// What a reply may weigh; tables may contain the same table many times.
 const WEIGHT: usize = 64 << 20;
+/// Steps of a script that one part of a reply takes.
+const STEPS: usize = 4;
 
 /// What a command answered, as the script sees it: in RESP3's types if it asked for them.
 pub(super) fn value(heap: &Heap, reply: Reply, resp3: bool) -> Value {
@@ -75,27 +78,42 @@ pub(super) fn error(heap: &Heap, text: &str) -> Value {
     tagged(heap, "err", heap.string(text))
 }
 
-/// What a script returned, as its client sees it; `Err` if it is too deep or too long.
-pub(super) fn reply(value: &Value) -> Result<Reply, Reply> {
-    let mut left = WEIGHT;
+/// What a script returned, as its client sees it; `Err` if it is too deep or too long. Either way it takes `steps`.
+pub(super) fn reply(value: &Value, steps: &mut usize) -> Result<Reply, Reply> {
     let deep = "ERR reached lua stack limit";
-    convert(value, 0, &mut left).ok_or_else(|| Reply::err(deep))
+    convert(value, 0, &mut Account { left: WEIGHT, steps }).ok_or_else(|| Reply::err(deep))
+}
+
+/// Of a reply that is being made.
+struct Account<'a> {
+    /// Of its [`WEIGHT`].
+    left: usize,
+    steps: &'a mut usize,
+}
+
+impl Account<'_> {
+    /// `None` if it is too long now.
+    fn add(&mut self, weight: usize, steps: usize) -> Option<()> {
+        *self.steps += steps;
+        self.left = self.left.checked_sub(weight)?;
+        Some(())
+    }
 }
 
 /// `None` if it is too deep or too long.
-fn convert(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
-    let reply = unweighed(value, depth, left)?;
+fn convert(value: &Value, depth: usize, account: &mut Account<'_>) -> Option<Reply> {
+    let reply = unweighed(value, depth, account)?;
     let length = match &reply {
         Reply::Bulk(bytes) => bytes.len(),
         Reply::Simple(text) => text.len(),
         Reply::Error(text) | Reply::Verbatim(text) => text.len(),
         _ => 0,
     };
-    *left = left.checked_sub(size_of::<Reply>() + length)?;
+    account.add(size_of::<Reply>() + length, STEPS + length / BYTES_A_STEP)?;
     Some(reply)
 }
 
-fn unweighed(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
+fn unweighed(value: &Value, depth: usize, account: &mut Account<'_>) -> Option<Reply> {
     let table = match value {
         Value::String(text) => return Some(Reply::bulk(&**text)),
         Value::Number(number) => return Some(Reply::Int(whole(*number))),
@@ -117,23 +135,24 @@ fn unweighed(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
         return Some(Reply::simple(text));
     }
     if let Value::Number(number) = table.field("double") {
+        account.add(0, lua::spelling(&Value::Number(number)).unwrap_or(0))?;
         return Some(Reply::Double(lua::general(number, 17, false)));
     }
     if let Value::Table(map) = table.field("map") {
-        *left = left.checked_sub(map.len())?; // What was removed from a list must be passed.
+        account.add(map.len(), map.len() / BYTES_A_STEP)?; // What was removed from a list must be passed.
         let mut pairs = Vec::new();
         let mut key = Value::Nil;
         while let Some((next, value)) = map.next(&key) {
-            pairs.push((convert(&next, depth + 1, left)?, convert(&value, depth + 1, left)?));
+            pairs.push((convert(&next, depth + 1, account)?, convert(&value, depth + 1, account)?));
             key = next;
         }
         return Some(Reply::Map(pairs));
     }
     if let Value::Table(set) = table.field("set") {
-        *left = left.checked_sub(set.len())?;
+        account.add(set.len(), set.len() / BYTES_A_STEP)?;
         let (mut members, mut key) = (Vec::new(), Value::Nil);
         while let Some((next, _)) = set.next(&key) {
-            members.push(convert(&next, depth + 1, left)?);
+            members.push(convert(&next, depth + 1, account)?);
             key = next;
         }
         return Some(Reply::Set(members));
@@ -153,7 +172,7 @@ fn unweighed(value: &Value, depth: usize, left: &mut usize) -> Option<Reply> {
         if value.is_nil() {
             break;
         }
-        replies.push(convert(&value, depth + 1, left)?);
+        replies.push(convert(&value, depth + 1, account)?);
     }
     Some(Reply::Array(replies))
 }

@@ -5,7 +5,7 @@
 //! library as it was written: what it keeps in local variables is gone afterwards, on every replica.
 
 use super::redis::{Redis, length, library};
-use super::{Access, LIMITS, Reach, failed, one_line};
+use super::{Access, LIMITS, Named, Reach, failed, one_line};
 use crate::db::Db;
 use crate::view::View;
 use crate::{Context, rdb};
@@ -185,7 +185,7 @@ impl Library {
         let (name, body) = head(code).map_err(|why| Reply::err(format!("ERR {why}")))?;
         let (db, registry) = (Db::default(), Rc::new(Registry::default()));
         let view = View::new(&db, Context::default());
-        let mut redis = Redis::new(Access::Read(&view), Vec::new(), Reach::Near, false);
+        let mut redis = Redis::new(Access::Read(&view), Named::new(Reach::Near, []), false);
         redis.registry = Some(Rc::clone(&registry));
         redis.edition = stdx::Edition::NEWEST; // No log depends on it.
         let cache = view.cache();

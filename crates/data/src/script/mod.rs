@@ -118,12 +118,12 @@ fn run_for(
         return Err(Reply::err("ERR Can not execute a script with write flag using *_ro command."));
     }
     let writes = !matches!(access, Access::Read(_)) && header.writes != Some(false);
-    let keys = (3..3 + count).map(|i| args.get(i)).collect();
+    let keys = Named::new(reach, (3..3 + count).map(|i| args.get(i)));
     let (seed, cache) = match &access {
         Access::Read(view) => (view.cx().seed, view.cache()),
         Access::Write(writer) => (writer.cx().seed, writer.view().cache()),
     };
-    let mut redis = Redis::new(access, keys, reach, writes);
+    let mut redis = Redis::new(access, keys, writes);
     let registry = Rc::new(Registry::default());
     redis.registry = header.calls.is_some().then(|| Rc::clone(&registry));
     redis.caller = caller;
@@ -149,8 +149,9 @@ fn run_for(
         vm.globals().freeze();
         vm.run(CHUNK, body)
     };
+    let mut converted = 0;
     let reply = match done {
-        Ok(value) => convert::reply(&value),
+        Ok(value) => convert::reply(&value, &mut converted),
         Err(Failure::Syntax(text)) => Ok(malformed(&text)),
         Err(Failure::Spent(what, line)) => {
             let fate = if limits.edition < Edition::Ninth { ending::STAYS } else { "" };
@@ -161,7 +162,8 @@ fn run_for(
     // Reading the text takes its time, too.
     let taken = steps - vm.steps() + script.len() as u64;
     drop(vm);
-    Ok(redis.finish(reply, taken))
+    let converted = if limits.edition >= Edition::Eighteenth { converted as u64 } else { 0 };
+    Ok(redis.finish(reply, taken + converted))
 }
 
 /// An error that nothing in the script caught.
@@ -272,29 +274,43 @@ impl Reach {
         matches!(self, Reach::Tagged | Reach::TaggedOwn)
     }
 
-    /// What places a key: it must be as with one of KEYS.
-    fn home(self, key: &[u8]) -> (Option<&str>, &[u8], bool) {
+    fn home(self, key: &[u8]) -> Home<'_> {
         let tag = if self.is_tagged() { placement::decisive(key) } else { &[] };
         (keyspace_of(key), tag, self == Reach::TaggedOwn && tag == key)
     }
+}
 
-    /// Orders keys so that those of one home stand together.
-    pub(super) fn rank(self, key: &[u8]) -> impl Ord {
-        (self.home(key), key)
+/// What places a key: it must be as with one of KEYS.
+type Home<'k> = (Option<&'k str>, &'k [u8], bool);
+
+/// The keys that a script or SORT was given, and what they let it reach. To find a home takes a pass over its key,
+/// which nobody pays for at each look: so it is found once.
+#[derive(Debug)]
+pub(super) struct Named<'k> {
+    reach: Reach,
+    /// In order.
+    keys: Vec<(Home<'k>, &'k [u8])>,
+}
+
+impl<'k> Named<'k> {
+    pub(super) fn new(reach: Reach, keys: impl IntoIterator<Item = &'k [u8]>) -> Named<'k> {
+        let mut keys: Vec<_> = keys.into_iter().map(|key| (reach.home(key), key)).collect();
+        keys.sort_unstable();
+        Named { reach, keys }
     }
 
-    /// Whether a key is surely where those are that were `named`, in the order of [`Reach::rank`].
-    pub(super) fn covers(
-        self,
-        named: &[&[u8]],
-        key: &[u8],
-        is_foreign: &dyn Fn(&str) -> bool,
-    ) -> bool {
-        let here = self.home(key);
-        match self {
-            Reach::Free => keyspace_of(key).is_none_or(|name| !is_foreign(name)),
-            Reach::Near if named.is_empty() => here.0.is_none(),
-            _ => named.binary_search_by_key(&here, |known| self.home(known)).is_ok(),
+    fn contains(&self, key: &[u8]) -> bool {
+        let sought = (self.reach.home(key), key);
+        self.keys.binary_search_by(|known| known.cmp(&sought)).is_ok()
+    }
+
+    /// Whether a key is surely where they are.
+    pub(super) fn covers(&self, key: &[u8], is_foreign: &dyn Fn(&str) -> bool) -> bool {
+        let here = self.reach.home(key);
+        match self.reach {
+            Reach::Free => here.0.is_none_or(|name| !is_foreign(name)),
+            Reach::Near if self.keys.is_empty() => here.0.is_none(),
+            _ => self.keys.binary_search_by(|(known, _)| known.cmp(&here)).is_ok(),
         }
     }
 }

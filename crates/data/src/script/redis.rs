@@ -3,7 +3,7 @@
 use super::convert::{error, value};
 use super::ending::Ending;
 use super::library::{Registry, named_length};
-use super::{Access, Budget, Caller, OUT_OF_MEMORY, Reach, publishes};
+use super::{Access, Budget, Caller, Named, OUT_OF_MEMORY, Reach, publishes};
 use crate::spec::{Group, Run, Spec, arity_ok_in, keys, lookup};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
@@ -43,7 +43,8 @@ const NUMBERS: [(&str, u32); 10] = [
 ];
 const REDIS_VERSION: &str = "7.2.4";
 /// So many bytes of arguments take about as long as a step of a script.
-const BYTES_A_STEP: usize = 32;
+pub(super) const BYTES_A_STEP: usize = 32;
+const TOO_MUCH: Fault = Fault::Spent("the commands that it calls are too much work");
 
 /// As a script has it; `registers` if it is a library of functions.
 pub(super) fn library(heap: &Heap, registers: bool) -> Value {
@@ -65,9 +66,7 @@ pub(super) fn library(heap: &Heap, registers: bool) -> Value {
 pub(super) struct Redis<'s, 'd, 'c> {
     pub(super) caller: Option<&'s mut Caller<'c>>,
     access: Access<'s, 'd>,
-    /// KEYS, in the order of [`Reach::rank`]: each call looks for its own among them.
-    keys: Vec<&'s [u8]>,
-    reach: Reach,
+    keys: Named<'s>,
     writes: bool,
     resp3: bool,
     /// The next command's, as in a transaction.
@@ -88,13 +87,7 @@ pub(super) struct Redis<'s, 'd, 'c> {
 type Answer = Result<Reply, String>;
 
 impl<'s, 'd> Redis<'s, 'd, '_> {
-    pub(super) fn new(
-        access: Access<'s, 'd>,
-        mut keys: Vec<&'s [u8]>,
-        reach: Reach,
-        writes: bool,
-    ) -> Self {
-        keys.sort_by_cached_key(|key| reach.rank(key));
+    pub(super) fn new(access: Access<'s, 'd>, keys: Named<'s>, writes: bool) -> Self {
         let view = match &access {
             Access::Read(view) => *view,
             Access::Write(writer) => &writer.view(),
@@ -106,7 +99,6 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             caller: None,
             access,
             keys,
-            reach,
             writes,
             resp3,
             seed,
@@ -199,7 +191,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if !self.planted.is(Mutant::ScriptDrawsOnce) {
             self.seed = Prng::new(seed).next_u64();
         }
-        let bound = self.reach.bound(args);
+        let bound = self.keys.reach.bound(args);
         let args = bound.as_ref().unwrap_or(args);
         if let Some(caller) = &mut self.caller {
             caller.note(seed, args);
@@ -239,17 +231,15 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         let mut named = keys(spec, args).map(|i| args.get(i)).peekable();
         let loads = matches!(spec.name, "scan" | "keys" | "randomkey");
         if spec.name == "flushall"
-            || named.peek().is_none() && (self.reach.is_tagged() || misses && loads)
+            || named.peek().is_none() && (self.keys.reach.is_tagged() || misses && loads)
         {
             let name = spec.name.to_uppercase();
             return Err(format!("ERR {name} goes beyond the keys that a script may touch here"));
         }
-        let rank = |key| self.reach.rank(key);
-        let is_named = |key| self.keys.binary_search_by_key(&rank(key), |it| rank(it)).is_ok();
-        let stranger = named.find(|key| !is_named(*key) && (misses || !self.is_near(key)));
+        let stranger = named.find(|key| !self.keys.contains(key) && (misses || !self.is_near(key)));
         let Some(key) = stranger else { return Ok(()) };
         let key = String::from_utf8_lossy(key);
-        Err(match (misses, self.reach) {
+        Err(match (misses, self.keys.reach) {
             (true, _) => {
                 format!("ERR script touches '{key}': with TABLE disk it must be one of KEYS")
             }
@@ -272,7 +262,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
         if self.planted.is(Mutant::ScriptStrays) {
             return true;
         }
-        self.reach.covers(&self.keys, key, &|name| match &self.access {
+        self.keys.covers(key, &|name| match &self.access {
             Access::Read(view) => view.is_foreign(name),
             Access::Write(writer) => writer.is_foreign(name),
         })
@@ -281,7 +271,7 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
     /// `redis.call` and `redis.pcall`.
     fn call(&mut self, heap: &Heap, given: &[Value]) -> Result<Value, Fault> {
         if self.access.work().is_spent() {
-            return Err(Fault::Spent("the commands that it calls are too much work"));
+            return Err(TOO_MUCH);
         }
         self.ending.is_hindered |= length(given) > super::LIMITS.bytes;
         self.access.work().take_hindered(); // By what came before the script.
@@ -325,6 +315,13 @@ impl<'s, 'd> Redis<'s, 'd, '_> {
             return Err(Fault::Spent("it passes too many bytes to commands"));
         }
         Ok(())
+    }
+
+    /// Pays for so many arguments of any of its functions: `acl_check_cmd` looks at each, too.
+    fn count(&self, arguments: usize) -> Result<(), Fault> {
+        let work = self.access.work();
+        work.arguments(arguments);
+        if self.edition >= Edition::Eighteenth && work.is_spent() { Err(TOO_MUCH) } else { Ok(()) }
     }
 
     /// `redis.acl_check_cmd`.
@@ -373,6 +370,7 @@ impl Host for Redis<'_, '_, '_> {
     fn call(&mut self, heap: &Heap, function: u8, given: &[Value]) -> Result<Vec<Value>, Fault> {
         let walks = self.edition.is_strict() && FUNCTIONS[usize::from(function)] == REGISTER;
         self.pass(length(given) + if walks { named_length(given) } else { 0 })?;
+        self.count(given.len())?;
         let throw = |text: &str| Err(Fault::Thrown(error(heap, text)));
         let line = |name: &str| match given {
             [Value::String(text)] => {

@@ -219,6 +219,15 @@ fn forged_values_are_not_restored() {
     }
 }
 
+#[test]
+fn no_collection_is_restored_that_only_claims_to_be_small() {
+    let field = [&b"\x01f"[..], &encode(&stdx::Bytes::from(vec![0; 1 << 20]))].concat();
+    let chunk =
+        [&b"\x02\x01\x03a:h\x01\x01\x02\x01\x00\x01"[..], &field, b"\x01\x01\x01\x00"].concat();
+    assert!(restored(&chunk, Edition::Seventeenth).is_some());
+    assert!(restored(&chunk, Edition::Eighteenth).is_none());
+}
+
 fn restored(chunk: &[u8], edition: Edition) -> Option<Db> {
     let mut db = Db::default();
     db.begin(edition);

@@ -162,3 +162,61 @@ fn a_scan_is_taken_to_load_the_longest_keys() {
     let bytes = |edition| db.burden(needs.clone(), 1, edition).bytes;
     assert_eq!([Edition::Fourth, Edition::Fifth].map(bytes), [256, 256 + 1_024 + 256]);
 }
+
+#[test]
+fn scripts_pay_for_their_results_and_for_each_argument() {
+    for (script, more) in [
+        ("return 1", 4 * 32),
+        ("return ('x'):rep(3200)", (4 + 100) * 32),
+        ("return {1, {double = 1e300}}", (3 * 4 + 132) * 32),
+        ("redis.call('exists','','')", 4 * 32 + 3 * 256),
+        // Too deep, with three parts made at each depth.
+        ("local t = {1, 2, 3} t[4] = t return t", 12 * 3 * 4 * 32),
+    ] {
+        let [old, new] = [Edition::Seventeenth, Edition::Eighteenth].map(|edition| {
+            let mut db = Db::default();
+            db.begin(edition);
+            execute(&mut db, at(1, 1), &["EVAL", script, "0"].iter().collect());
+            db.work().done()
+        });
+        assert_eq!(new - old, more, "{script}");
+    }
+}
+
+#[test]
+fn commands_pay_for_what_they_pass_and_do_not_show() {
+    let mut db = Db::default();
+    for line in ["XADD x 1-1 f v", "XGROUP CREATE x g 0", "XGROUP CREATE x h 0"] {
+        run(&mut db, line);
+    }
+    run(&mut db, "XREADGROUP GROUP g c STREAMS x >");
+    run(&mut db, &format!("SADD s {}", "m".repeat(400)));
+    // A list of one string, and one byte too many.
+    let payload = crate::rdb::seal(b"\x01\x01\x04fourx".to_vec());
+    let restore = [&b"RESTORE"[..], b"r", b"0", &payload].into_iter().collect();
+    for (args, more) in [
+        (args("XPENDING x g"), 2_048),
+        (args("XINFO STREAM x"), 2 * 2_048),
+        (args("SSCAN s 0 MATCH y"), 100),
+        (restore, 8 * (4 + 24)),
+    ] {
+        let [old, new] = [Edition::Seventeenth, Edition::Eighteenth].map(|edition| {
+            db.begin(edition);
+            execute(&mut db, at(1, 1), &args);
+            db.work().done()
+        });
+        assert_eq!(new - old, more, "{args:?}");
+    }
+}
+
+#[test]
+fn a_script_that_only_asks_for_rights_runs_out_of_work() {
+    let script = "for i = 1, 9 do redis.acl_check_cmd('get', 'a') end";
+    let ends = [Edition::Seventeenth, Edition::Eighteenth].map(|edition| {
+        let mut db = Db::default();
+        db.begin(edition);
+        db.work().bytes((1 << 33) - 1_000);
+        execute(&mut db, at(1, 1), &["EVAL", script, "0"].iter().collect()).is_error()
+    });
+    assert_eq!(ends, [false, true]);
+}

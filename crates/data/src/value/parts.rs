@@ -90,12 +90,18 @@ impl Value {
         let Value::Collection(collection) = self else { return true };
         match &**collection {
             Collection::Stream(stream) => stream.is_sound(),
-            // Small ones have no order by which `extend` would have noticed.
-            _ if came_in_parts && collection.kept_digest().is_none() => {
-                wire::decode_all::<Value>(&wire::encode(self)).is_ok()
-            }
-            _ => true,
+            _ => !came_in_parts || self.do_parts_agree(),
         }
+    }
+
+    /// Whether it claims to be small, and is far from that: it would be digested whole at each change, and never cut.
+    pub(crate) fn is_bloated(&self) -> bool {
+        matches!(self, Value::Collection(_)) && !self.is_large() && self.bytes_len() > 256 << 10
+    }
+
+    /// Also before the last has come. Small ones have no order by which [`Value::extend`] would have noticed.
+    pub(crate) fn do_parts_agree(&self) -> bool {
+        self.is_large() || wire::decode_all::<Value>(&wire::encode(self)).is_ok()
     }
 
     /// Adds the elements of a further part.

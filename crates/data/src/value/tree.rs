@@ -189,6 +189,14 @@ impl<const W: usize> Child<W> {
         element: &Element<'_, W>,
         end: End,
     ) -> Option<Child<W>> {
+        // A leaf with megabytes is not copied, only to be split off again.
+        let is_long = matches!(&*self.node, Node::Leaf(run) if run.bytes_len() > 4 * LEAF_BYTES);
+        if is_long && (at == 0 || at == self.len) {
+            let mut run = Run::default();
+            run.insert(0, element);
+            let new = Child::of(Node::Leaf(run), order);
+            return Some(if at == 0 { core::mem::replace(self, new) } else { new });
+        }
         let node = Arc::make_mut(&mut self.node);
         match node {
             Node::Leaf(run) => run.insert(at, element),

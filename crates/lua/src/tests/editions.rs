@@ -107,3 +107,15 @@ fn code_is_kept_at_the_price_of_its_edition() {
     let editions = [Edition::Tenth, Edition::Eleventh];
     assert_eq!(editions.map(price), prices(editions, "return type"));
 }
+
+#[test]
+fn in_the_eighteenth_edition_only_who_passes_a_list_pays_for_it() {
+    let prices = |source: &str| {
+        let list = "local t = {} for i = 1, 800 do t[i] = i end";
+        prices([Edition::Seventeenth, Edition::Eighteenth], &format!("{list} {source}"))
+    };
+    let [old, new] = prices("t.a, t.b, t.c = 1, 2, 3 for k in pairs(t) do end");
+    assert_eq!(old - new, 3 * 100);
+    let [old, new] = prices("t[0.5] = 1 for i = 1, 799 do t[i] = nil end next(t)");
+    assert_eq!(old, new);
+}

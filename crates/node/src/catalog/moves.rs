@@ -122,15 +122,23 @@ impl Catalog {
     /// Announces a move, unless there is something wrong with it. Of several partitions those move that are not there.
     pub(super) fn announce_move(&mut self, name: &str, nodes: &[NodeId]) -> Changed {
         let mut meant = self.meant(name);
-        let is_there = |name: &String| self.is_on(name, nodes);
+        let is_there = |name: &String| self.is_on(name, nodes) && !self.sheds(name);
         if !meant.iter().all(is_there) {
-            meant.retain(|name| !self.is_on(name, nodes));
+            meant.retain(|name| !is_there(name));
         }
         if let Some(why) = meant.iter().find_map(|name| self.admit_move(name, nodes).err()) {
             return Changed::Refused(why);
         }
         meant.iter().for_each(|name| self.begin_move(name, nodes));
         Changed::Moving(nodes.len())
+    }
+
+    /// Whether a move is under way after which a partition may lack some of its members. Older nodes do not ask.
+    fn sheds(&self, name: &str) -> bool {
+        let Some((_, Some(partition))) = self.named(name) else { return false };
+        let keeps_all =
+            |it: &Move| it.stage == Stage::Underway && it.to.len() == partition.members.len();
+        self.level >= crate::level::WHOLE_MOVE && !partition.move_underway().is_none_or(keeps_all)
     }
 
     /// Whether a partition is on these nodes, sound, and on no other.

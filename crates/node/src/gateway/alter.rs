@@ -176,7 +176,7 @@ impl Node {
 
     /// Scripts in `default` get back the prefixes of keyspaces that were dropped or refused. Any replica may say so, at
     /// any time: a later keyspace of that name has a later epoch.
-    fn lift_fences(&mut self, now: Now, out: &mut Effects<Node>) {
+    pub(crate) fn lift_fences(&mut self, now: Now, out: &mut Effects<Node>) {
         let group = self.catalog().default_group();
         let keys = self.groups.get(&group).and_then(|it| it.machine.keys());
         let Some(keys) = keys.filter(|_| self.level >= crate::level::LIFT) else { return };

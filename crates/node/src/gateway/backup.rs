@@ -301,6 +301,12 @@ impl Node {
             let (backup, chunks) = (number(args, 4)?, number(args, 5)?);
             (group, true, Operation::Load(Load::Whole { backup, chunks }))
         } else if args.is(2, "open") && args.len() == 4 {
+            if name != whose(&name) {
+                return Err(Reply::err(format!(
+                    "ERR a keyspace is opened as a whole: say {}",
+                    whose(&name)
+                )));
+            }
             (CATALOG_GROUP, true, Operation::Catalog(Box::new(Change::Open { name })))
         } else {
             return Err(Reply::err(USAGE));

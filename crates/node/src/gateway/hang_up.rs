@@ -8,7 +8,8 @@ use super::{Conn, Muted};
 
 /// What a client that waits for an element hears of a node that stops.
 pub(super) const STOPPING: &str = "UNBLOCKED this node is stopping: nothing was taken; ask another";
-/// More than their first words, which scripts use for errors of their own: such a one would be sent again, and again.
+/// More than `UNKNOWN` and `TRYAGAIN`, which scripts use for errors of their own: such a one would be sent again, and
+/// again. One that begins like these is taken for ours.
 const UNAVAILABLE: [&str; 4] =
     ["CLUSTERDOWN ", "UNKNOWN outcome", "TRYAGAIN keys", "TRYAGAIN the keyspace"];
 

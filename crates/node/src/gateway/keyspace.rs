@@ -292,7 +292,7 @@ impl Node {
                     (self.catalog().epoch >= *epoch).then_some(Ok(Some(false)))
                 }
                 What::Decide { name, epoch, implicit } => {
-                    self.fate(name, *epoch).map(|fate| fate.map(|()| Some(*implicit)))
+                    self.fate(name, *epoch, *implicit).map(|fate| fate.map(|()| Some(*implicit)))
                 }
                 _ => None,
             };
@@ -321,11 +321,17 @@ impl Node {
     }
 
     /// What became of a declaration, as far as this node knows.
-    fn fate(&self, name: &str, epoch: u64) -> Option<Result<(), Reply>> {
+    fn fate(&self, name: &str, epoch: u64, implicit: bool) -> Option<Result<(), Reply>> {
         if let Some(keyspace) = self.catalog().get(name)
             && keyspace.epoch >= epoch
         {
-            return keyspace.active.then_some(Ok(()));
+            // A node that catches up may have passed over a refusal, and see what another has declared since.
+            let is_own = keyspace.epoch == epoch || implicit;
+            let unsure = || {
+                let what = "was changed or declared anew meanwhile: see KEYSPACE SHOW";
+                Reply::err(format!("UNKNOWN outcome: keyspace {name} {what}"))
+            };
+            return keyspace.active.then(|| is_own.then_some(()).ok_or_else(unsure));
         }
         let refusal = self.catalog().refusal(name)?;
         (refusal.epoch == epoch).then(|| {

@@ -1,7 +1,8 @@
 //! The replies to a request: how many go together, and what is remembered of them.
 
 use crate::proposal::Outcome;
-use data::{Db, LONGEST_REPLY, too_long};
+use data::{Db, LONGEST_REPLY, shortened, too_long};
+use stdx::Edition;
 use wire::resp::Reply;
 
 /// A batch ends once its replies have more bytes than this.
@@ -13,12 +14,13 @@ pub(super) struct Replies {
     pub(super) list: Vec<Reply>,
     pub(super) bytes: usize,
     longest: usize,
+    edition: Edition,
 }
 
 impl Replies {
     pub(super) fn new(count: usize, db: &Db) -> Replies {
         let longest = db.max_value() + LONGEST_REPLY;
-        Replies { list: Vec::with_capacity(count), bytes: 0, longest }
+        Replies { list: Vec::with_capacity(count), bytes: 0, longest, edition: db.edition() }
     }
 
     pub(super) fn full(&self) -> bool {
@@ -29,7 +31,11 @@ impl Replies {
     pub(super) fn push(&mut self, reply: Reply) {
         let weight = reply.weight();
         self.bytes += weight;
-        self.list.push(if weight > self.longest { too_long(weight, self.longest) } else { reply });
+        self.list.push(match weight > self.longest {
+            false => reply,
+            true if self.edition >= Edition::Eighteenth => shortened(reply, self.longest),
+            true => too_long(weight, self.longest),
+        });
     }
 }
 

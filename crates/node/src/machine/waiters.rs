@@ -80,6 +80,7 @@ pub(crate) struct Waiters {
     /// Those that put what they take elsewhere.
     movers: BTreeSet<u64>,
     bytes: usize,
+    arguments: usize,
     /// Of the replies in `ended`.
     kept: usize,
     /// What ended in the entry being applied, for the gateways.
@@ -164,6 +165,7 @@ impl Waiters {
         }
         self.places.insert(waiter.asker, place);
         self.bytes += waiter.args.bytes_len();
+        self.arguments += waiter.args.len();
         self.queue.insert(place, waiter);
     }
 
@@ -186,6 +188,7 @@ impl Waiters {
         self.movers.remove(&place);
         self.places.remove(&waiter.asker);
         self.bytes -= waiter.args.bytes_len();
+        self.arguments -= waiter.args.len();
         Some(waiter)
     }
 
@@ -354,7 +357,10 @@ impl Keys {
             self.serve(cx, args);
             return Outcome::Done(replies.list);
         }
-        if self.waiters.bytes + args.bytes_len() > MOST_BYTES {
+        // Each argument has its length before it, also one that is empty.
+        let counts = self.db.edition() >= Edition::Eighteenth;
+        let lengths = if counts { self.waiters.arguments + args.len() } else { 0 };
+        if self.waiters.bytes + args.bytes_len() + lengths > MOST_BYTES {
             let text = format!("ERR the commands that wait here have {MOST_BYTES} bytes already");
             return Outcome::Done(vec![Reply::err(text)]);
         }
@@ -377,7 +383,9 @@ impl Keys {
         if self.db.edition() >= Edition::Eleventh && spec.is_some_and(brings_nothing) {
             return;
         }
-        let mut ready: VecDeque<Bytes> = data::command_keys(args).map(Bytes::from).collect();
+        let (mut named, is_old) = (BTreeSet::new(), self.db.edition() < Edition::Eighteenth);
+        let keys = data::command_keys(args).filter(|key| is_old || named.insert(*key));
+        let mut ready: VecDeque<Bytes> = keys.map(Bytes::from).collect();
         let scripted = spec.is_some_and(|spec| spec.group == Group::Scripting);
         let flushes = args.name().to_ascii_lowercase().starts_with(b"flush")
             || scripted && self.db.edition() >= Edition::Third;

@@ -155,7 +155,7 @@ pub(crate) enum Fate {
 impl Quorums {
     /// How many keys a batch may have under way: some of what is free, or a fair share, and one at least. Who fills
     /// the window may lack a quorum.
-    fn room(&self) -> usize {
+    pub(super) fn room(&self) -> usize {
         let free = WINDOW.saturating_sub(self.asked.len());
         (free / 8).max(WINDOW / 2 / self.running.len()).max(1)
     }
@@ -224,7 +224,7 @@ impl Node {
     /// Asks the core all that need wait for no answer; answers the batch when it is over.
     fn go_on_running(&mut self, now: Now, number: u64, out: &mut Effects<Node>) {
         loop {
-            let room = self.quorums.room();
+            let room = self.room_for(number);
             let running = self.running(number);
             if let Some(part) = running.unasked.pop_front_if(|_| running.owed < room) {
                 running.owed += 1;

@@ -30,6 +30,10 @@ const USAGE: &str = "ERR usage: ATOLL SESSION ON [ryw] [mr] [mw] [wfr] | TOKEN |
 
 /// A token with more ranges for one partition was not made here.
 const MOST: usize = 4096;
+/// Nor one that has met more partitions, sixteen times all that there can be at once: each batch looks at them.
+const MOST_MET: usize = 1 << 16;
+/// Each key under way has its copy of a session's ranges. So many count as a key more.
+const RANGES_A_KEY: usize = 64;
 
 impl Sessions {
     fn new(chosen: Chosen) -> Sessions {
@@ -46,9 +50,10 @@ impl Sessions {
             u8::from_str_radix(text, 16).ok()
         };
         let bytes = token.chunks(2).map(digits).collect::<Option<Vec<u8>>>()?;
-        let sessions: Sessions = wire::decode_all(&bytes).ok()?;
-        let Sessions::Of { met, .. } = &sessions;
-        met.values().all(|it| it.ranges() <= MOST).then_some(sessions)
+        let Sessions::Of { chosen, mut met } = wire::decode_all(&bytes).ok()?;
+        met.retain(|_, it| it.ranges() > 0); // Or each key would pass them.
+        let fits = met.len() <= MOST_MET && met.values().all(|it| it.ranges() <= MOST);
+        fits.then_some(Sessions::Of { chosen, met })
     }
 }
 
@@ -157,6 +162,13 @@ impl Node {
     pub(super) fn is_ahead_of_catalog(&self, number: u64) -> bool {
         let mut met = self.met_by(number).into_iter().flatten();
         met.any(|(group, it)| it.ranges() > 0 && self.catalog().is_to_come(*group))
+    }
+
+    /// How many keys of a request may be under way.
+    pub(super) fn room_for(&self, number: u64) -> usize {
+        let group = self.quorums.running[&number].group();
+        let ranges = self.met_by(number).and_then(|met| met.get(&group)).map_or(0, Session::ranges);
+        self.quorums.room().div_ceil(1 + ranges / RANGES_A_KEY)
     }
 
     fn met_by(&self, number: u64) -> Option<&BTreeMap<GroupId, Session>> {

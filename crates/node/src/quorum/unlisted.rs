@@ -1,5 +1,5 @@
-//! Keyspaces that are served here and that the catalog known here does not name. After a start without a majority it is
-//! older than they are; they are served all the same, since a keyspace keeps its name for ever.
+//! Keyspaces that are served here and that the catalog known here does not serve. After a start without a majority it
+//! is older than they are; they are served all the same, since a keyspace keeps its name until it is dropped.
 
 use crate::catalog::{Catalog, Served};
 use crate::contract::keyspace_of;
@@ -39,9 +39,17 @@ impl Unlisted {
         self.0.entry(name.into()).or_insert_with(new).groups.insert(number, it.group);
     }
 
-    /// The catalog names some of them now.
+    /// The catalog serves some of them now.
     pub(super) fn listed(&mut self, catalog: &Catalog) {
-        self.0.retain(|name, _| catalog.get(name).is_none());
+        self.0.retain(|name, parts| {
+            let Some(known) = catalog.get(name) else { return true };
+            let is_announced = !known.active && !catalog.is_dropping(name);
+            // It may know an earlier one of that name, or this one from before it was served.
+            let is_ahead = |group: &GroupId| {
+                catalog.is_to_come(*group) || is_announced && catalog.partition(*group).is_some()
+            };
+            parts.groups.values().all(is_ahead)
+        });
     }
 
     pub(super) fn remove(&mut self, name: &str) {

@@ -795,3 +795,50 @@ fn a_seal_that_comes_after_its_restore_closes_nothing() {
     trio.does(&["ATOLL RESTORE CLOSE default", "ATOLL RESTORE OPEN default"]);
     assert!(trio.nodes[0].0.core().catalog().has_overtaken(&seal));
 }
+
+/// Of a small hash that goes on.
+const PART: &[u8] = b"\x01h\x02\x01\x02\x01\x00\x01\x01f\x01v\x01\x01\x01\x00";
+
+/// What has come of a value is in each snapshot, and none with a field twice could be read again.
+#[test]
+fn a_restore_keeps_no_forged_part_and_ends_amid_no_value() {
+    for (parts, answers) in [(1, [":1", "amid a value"]), (2, ["do not agree", "not all 1 chunks"])]
+    {
+        let mut trio = Trio::after(&[]);
+        let chunk = [crate::no_keys(), PART.repeat(parts)].concat();
+        let words = "ATOLL RESTORE CHUNK default 9 0 1".split(' ').map(str::as_bytes);
+        let said = trio.run_all(0, ConnId(1), vec![words.chain([&chunk[..]]).collect()]);
+        assert!(said.contains(answers[0]), "{said}");
+        let said = trio.run(0, 1, &["ATOLL RESTORE WHOLE default 9 1"]);
+        assert!(said.contains(answers[1]), "{said}");
+        let mut db = trio.group(0).machine.keys().unwrap().db.clone();
+        db.freeze();
+        while let Some(chunk) = db.chunk(1 << 10).ready() {
+            Db::default().load_chunk(&chunk).expect("its snapshot");
+        }
+    }
+}
+
+/// As by `atoll restore --partial`.
+#[test]
+fn a_state_that_holds_a_part_of_a_value_is_restored_without_that() {
+    let mut old = Trio::after(&[]);
+    let chunk = [&crate::no_keys(), PART].concat();
+    let words = "ATOLL RESTORE CHUNK default 9 0 1".split(' ').map(str::as_bytes);
+    assert_eq!(old.run_all(0, ConnId(1), vec![words.chain([&chunk[..]]).collect()]), ":1");
+    old.turns(500);
+    let mut machine = old.group(0).machine.clone();
+    let mut state = Replay::begin(&machine.freeze(), 1, TableKind::Memory).unwrap();
+    state.load(&machine.chunk(1 << 10).ready().unwrap()).unwrap();
+    let mut trio = Trio::after(&[]);
+    for piece in pieces(state, "default", 7) {
+        assert_eq!(trio.call(0, 2, piece), Reply::Int(1));
+    }
+}
+
+#[test]
+fn no_partition_is_said_to_be_opened_alone() {
+    let mut trio = Trio::after(&["ATOLL RESTORE CREATE k PARTITIONS 2"]);
+    let said = trio.run(0, 1, &["ATOLL RESTORE OPEN k/0"]);
+    assert_eq!(said, "-ERR a keyspace is opened as a whole: say k");
+}

@@ -279,3 +279,21 @@ fn a_declaration_that_is_refused_fences_no_further_keyspace() {
     assert_eq!(logged("KEYSPACE CREATE taken"), (false, false));
     assert_eq!(logged("KEYSPACE CREATE free"), (true, true));
 }
+
+#[test]
+fn who_was_refused_is_not_told_that_anothers_declaration_is_theirs() {
+    let mut trio = Trio::after(&["SET cart:1 x"]);
+    let (leader, behind) = (trio.leader(crate::CATALOG_GROUP), trio.follower(crate::CATALOG_GROUP));
+    let commands = vec!["KEYSPACE CREATE cart".split(' ').collect()];
+    trio.ask(behind, Request::Commands { conn: ConnId(1), commands });
+    while trio.nodes[behind].0.core().gateway.waiting.is_empty() {
+        trio.turn();
+    }
+    trio.cut = Some(NodeId(behind as u64 + 1));
+    trio.turns(1_000);
+    let lines = ["DEL cart:1", "KEYSPACE CREATE cart READS lease DRIFT=500ppm"];
+    assert_eq!(trio.run(leader, 2, &lines), ":1 +OK");
+    trio.cut = None;
+    let said = trio.run(behind, 1, &[]);
+    assert!(said.starts_with("-UNKNOWN outcome: keyspace cart was changed"), "{said}");
+}

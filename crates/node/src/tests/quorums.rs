@@ -506,3 +506,81 @@ fn a_write_that_lost_is_replayed_where_its_key_is_now_and_still_expires() {
     let said = trio.run(0, 1, &[&replay, "GET cart:z", "TTL cart:z"]);
     assert!(said.starts_with("+OK $4 milk :9"), "{said}");
 }
+
+impl Trio {
+    /// The first node starts cut off, with the catalog that it has saved.
+    fn serves_on_its_own(&mut self) {
+        self.cut = Some(NodeId(1));
+        self.start_as(0, self.disk(0), crate::LEVEL);
+        assert_eq!(self.run(0, 1, &["ATOLL WITH R=1 GET cart:1"]), "$4 milk");
+    }
+}
+
+#[test]
+fn whichever_catalog_a_node_has_saved_it_goes_on_on_its_own() {
+    let (mut announced, mut earlier) = (0, 0);
+    for wait in (0..1_200).step_by(50) {
+        let mut trio = Trio::with_cart("");
+        trio.turns(2_400 + wait);
+        assert_eq!(trio.run(0, 1, &["KEYSPACE DROP cart"]), "+OK");
+        trio.loses = |it| matches!(it, crate::Content::Raft { group: crate::DEFAULT_GROUP, .. });
+        trio.commands(0, 2, &[CART]);
+        trio.turns(100);
+        trio.loses = |_| false;
+        assert_eq!(trio.run(0, 2, &["ATOLL WITH W=3 SET cart:1 milk"]), "+OK +OK");
+        let epoch = trio.nodes[0].0.core().catalog().get("cart").unwrap().epoch;
+        trio.serves_on_its_own();
+        let saved = trio.nodes[0].0.core().catalog().get("cart");
+        announced += usize::from(saved.is_some_and(|it| it.epoch == epoch && !it.active));
+        earlier += usize::from(saved.is_some_and(|it| it.epoch < epoch));
+    }
+    assert!(announced > 0 && earlier > 0, "{announced} {earlier}");
+}
+
+/// A session that has written every other of the first node's dots in these partitions, so many in each.
+fn token(met: impl Iterator<Item = (crate::GroupId, u64)>) -> String {
+    use crate::quorum::Sessions;
+    let session = |ranges: u64| {
+        let wrote: clock::Dots =
+            (0..ranges).map(|n| clock::Dot { node: NodeId(1), count: 2 * n + 1 }).collect();
+        let none = clock::Dots::default();
+        wire::decode_all(&wire::encode(&(wrote, (none.clone(), none)))).unwrap()
+    };
+    let met = met.map(|(group, ranges)| (group, session(ranges))).collect();
+    let bytes = wire::encode(&Sessions::Of { chosen: crate::contract::Session::ALL, met });
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[test]
+fn a_token_is_rid_of_what_says_nothing_and_is_bounded() {
+    let mut trio = Trio::with_cart("");
+    let from = |ranges| format!("ATOLL SESSION FROM {}", token((0..70_000).map(|it| (it, ranges))));
+    let said = trio.run(0, 1, &[&from(0), "ATOLL SESSION TOKEN"]);
+    assert!(said.starts_with("+OK") && said.len() < 20);
+    assert!(trio.run(0, 1, &[&from(1)]).contains("no token"));
+}
+
+#[test]
+fn a_long_session_has_fewer_keys_under_way_and_counts_where_it_is_stored() {
+    let mut trio = Trio::with_cart("");
+    assert!(!trio.run(0, 1, &["SET cart:1 milk"; 1_300]).contains('-'));
+    let group = trio.nodes[0].0.core().catalog().get("cart").unwrap().partitions[0].group;
+    let from = format!("ATOLL SESSION FROM {}", token([(group, 640)].into_iter()));
+    let used = trio.nodes[0].0.core().used;
+    assert_eq!(trio.run(0, 1, &[&from, "SET cart:2 x", &from]), "+OK +OK +OK");
+    assert!(trio.nodes[0].0.core().used > used + 640 * 16);
+
+    trio.cut = Some(NodeId(1));
+    let keys: String = (0..1_000).map(|n| format!(" cart:{n}")).collect();
+    trio.commands(0, 1, &[&format!("EXISTS{keys}")]);
+    let mut asked = alloc::collections::BTreeSet::new();
+    for _ in 0..50 {
+        use leaderless::Message::Read;
+        trio.turn();
+        asked.extend(trio.mail.iter().filter_map(|(_, _, packet)| match &packet.content {
+            crate::Content::Quorum { message: Read { key, .. }, .. } => Some(key.clone()),
+            _ => None,
+        }));
+    }
+    assert!(matches!(asked.len(), 1..500), "{}", asked.len());
+}

@@ -276,3 +276,25 @@ fn the_keyspaces_of_a_node_share_one_cache_of_code() {
     trio.restart(2, config(3));
     assert_eq!(kept_after(&mut trio, "incr", "n"), 2 * one);
 }
+
+#[test]
+fn an_error_that_is_too_long_does_not_turn_into_done() {
+    let mut trio = Trio::after(&[]);
+    let said = trio.run(0, 1, &["EVAL error(('\\255'):rep(1.8e7),0) 0"]);
+    assert!(said.starts_with("-ERR \u{fffd}") && said.len() < 1 << 10, "{:.80}", said);
+}
+
+#[test]
+fn a_prefix_is_given_back_though_all_have_forgotten_to_ask_for_that() {
+    let mut trio = Trio::after(&["KEYSPACE CREATE user"]);
+    trio.loses = |it| matches!(it, crate::Content::Raft { group: DEFAULT_GROUP, .. });
+    trio.turns(3_000);
+    trio.does(&["KEYSPACE DROP user"]);
+    for n in 0..3 {
+        trio.restart_on(n, Config { misses: (0, 1), ..config(n as u64 + 1) }, |disk, _| disk);
+    }
+    trio.turns(5_000);
+    trio.loses = |_| false;
+    trio.turns(15_000);
+    assert_eq!(trio.run(0, 1, &["EVAL return(redis.call('get','user:1')) 0"]), "$-1");
+}

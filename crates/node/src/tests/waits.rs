@@ -589,3 +589,29 @@ fn nobody_is_refused_while_a_first_write_declares_a_database() {
     assert!(refused.is_empty(), "{refused:?}");
     assert_eq!(trio.run(0, 1, &["SELECT 3", "GET n"]), "+OK $2 36");
 }
+
+#[test]
+fn empty_keys_count_towards_what_may_wait() {
+    let mut trio = Trio::after(&[]);
+    trio.commands(0, 2, &[&format!("BLPOP {} 0", "k".repeat((8 << 20) - 500))]);
+    trio.turns(500);
+    let said = trio.run(0, 1, &[&format!("BLPOP {}0.01", " ".repeat(1_000))]);
+    assert!(said.starts_with("-ERR the commands that wait here have"), "{said}");
+}
+
+#[test]
+fn who_waits_is_looked_at_once_for_a_write_and_that_is_paid_for() {
+    let mut trio = Trio::after(&["XADD w 1-1 f v"]);
+    trio.commands(0, 2, &[&format!("XREAD BLOCK 0 STREAMS w {}9", "0".repeat(100_000))]);
+    trio.turns(500);
+    assert_eq!(trio.run(0, 1, &[&format!("MSETNX{}", " w 1".repeat(100))]), ":0");
+    let done = trio
+        .group(trio.leader(crate::DEFAULT_GROUP))
+        .machine
+        .keys()
+        .expect("of keys")
+        .db
+        .work()
+        .done();
+    assert!((100_000..200_000).contains(&done), "{done}");
+}

@@ -478,7 +478,7 @@ fn two_damaged_folders_are_salvaged_into_a_new_cluster() {
     assert!(!done && said.contains("another disk"), "{said}");
 }
 
-/// Stands before a node for one connection, and itself gives `answer` to the `nth` request that has this `word`.
+/// Stands before a node, one connection at a time, and itself gives `answer` to its `nth` request with this `word`.
 fn meddling(
     node: SocketAddr,
     (nth, word): (u32, &'static str),
@@ -486,8 +486,8 @@ fn meddling(
 ) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("bound");
-    std::thread::spawn(move || -> std::io::Result<()> {
-        let (mut client, mut node) = (listener.accept()?.0, TcpStream::connect(node)?);
+    let relay = move |mut client: TcpStream| -> std::io::Result<()> {
+        let mut node = TcpStream::connect(node)?;
         let (mut from, mut to) = (node.try_clone()?, client.try_clone()?);
         std::thread::spawn(move || std::io::copy(&mut from, &mut to));
         let (mut request, mut seen) = ([0; 4096], 0);
@@ -500,7 +500,8 @@ fn meddling(
             }
         }
         Ok(())
-    });
+    };
+    std::thread::spawn(move || listener.incoming().try_for_each(|client| relay(client?)));
     address
 }
 
@@ -837,4 +838,25 @@ fn a_bound_may_have_a_wide_space_and_be_merged_away_before_a_restore_goes_on() {
     while client.text("KEYSPACE SHOW c").contains("c/1") {}
     let (done, said) = restore(&cluster, 1, &dir, &[]);
     assert!(done && said.contains("were merged") && said.contains("holds 2 keys"), "{said}");
+}
+
+#[test]
+fn a_keyspace_of_which_a_partition_lacks_is_not_said_to_be_restored() {
+    let ((_guard, dir), cluster) = (folder(), Cluster::start(""));
+    does(&cluster, &["KEYSPACE CREATE c PARTITION BY range AT m", "SET c:a 1", "SET c:z 1"]);
+    backup_all(&cluster, &dir);
+    does(&cluster, &["KEYSPACE DROP c"]);
+    // As if the second had been dropped and begun anew by another, after this run filled it.
+    let (node, path) = (cluster.client_address(1), dir.join("c"));
+    let addr = meddling(node, (2, "WHOLE"), ":1").to_string();
+    fails(
+        atoll(&["restore", path.to_str().expect("a path"), "--addr", &addr]),
+        "filled by another",
+    );
+
+    does(&cluster, &["KEYSPACE DROP c"]);
+    let addr = meddling(node, (2, "CHUNK"), "-ERR no").to_string();
+    fails(atoll(&["restore", path.to_str().expect("a path"), "--addr", &addr]), "ERR no");
+    does(&cluster, &["ATOLL RESTORE OPEN c"]);
+    fails(restore(&cluster, 1, &dir, &[]), "exists already: drop it first");
 }

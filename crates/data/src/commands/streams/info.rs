@@ -104,7 +104,9 @@ fn about(db: &View<'_>, stream: &Stream, args: &Args) -> Result<Reply, Reply> {
         let groups = groups.map(|(name, group)| whole(stream, &name, &group, most));
         add("groups", Reply::Array(groups.collect()));
     } else {
-        add("groups", Reply::int(stream.groups().len()));
+        let groups = stream.groups().len();
+        db.work().listed(groups);
+        add("groups", Reply::int(groups));
         add("first-entry", stream.entries(first).next().map_or(Reply::Null, shown));
         add("last-entry", stream.entries_back(Id::MAX).next().map_or(Reply::Null, shown));
     }

@@ -88,7 +88,9 @@ pub(super) fn xpending(db: &View<'_>, args: &Args) -> Result<Reply, Reply> {
     let Some((first, _)) = stream.pending(group, Id::default()).next() else {
         return Ok(Reply::Array(vec![Reply::int(0), Reply::Null, Reply::Null, Reply::NullArray]));
     };
-    let consumers = stream.consumers(group).into_iter().filter_map(|(name, _)| {
+    let consumers = stream.consumers(group);
+    db.work().listed(consumers.len());
+    let consumers = consumers.into_iter().filter_map(|(name, _)| {
         let count = stream.owned_len(group, &name);
         let pair = || Reply::Array(vec![Reply::bulk(&name), Reply::bulk(count.to_string())]);
         (count > 0).then(pair)

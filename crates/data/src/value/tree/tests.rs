@@ -21,3 +21,16 @@ impl<const W: usize> Tree<W> {
         self.weight = weight;
     }
 }
+
+#[test]
+fn a_long_element_is_not_copied_for_short_ones_that_come_and_go_beside_it() {
+    let mut tree = Tree::new(Order::Position);
+    tree.push(&[&[7; 8 * LEAF_BYTES][..]]);
+    let before = tree.clone(); // So whatever is written is copied first.
+    for at in [0, 1, 0, 1] {
+        tree.insert(at, &[b"short"]);
+        tree.check();
+        tree.remove(at, at + 1, |_| ());
+        assert_eq!(tree.get(0)[0].as_ptr(), before.get(0)[0].as_ptr());
+    }
+}

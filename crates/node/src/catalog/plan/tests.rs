@@ -360,3 +360,26 @@ fn a_wave_is_what_would_be_planned_one_by_one() {
     }
     assert_eq!(longest, 32);
 }
+
+#[test]
+fn the_move_of_a_keyspace_passes_over_no_partition_that_is_going_elsewhere() {
+    let all = [1, 2, 3].map(NodeId);
+    for (level, first, is_recalled, goes_on) in [
+        (crate::LEVEL, &[1, 3][..], false, false),
+        (crate::LEVEL, &[1, 2, 3], true, false),
+        (crate::LEVEL, &[1, 2, 3], false, true),
+        (crate::level::WHOLE_MOVE - 1, &[1, 3], false, true),
+    ] {
+        let mut catalog = catalog(&[""; 3], 1);
+        catalog.change(Change::Raise { level });
+        declare(&mut catalog, "REPLICATION raft N=3 PARTITIONS 2");
+        catalog.announce_move("k", &all[..2]);
+        let begun: Vec<_> = catalog.moves().map(|(of, it)| (of.name.clone(), it.epoch)).collect();
+        begun.iter().for_each(|(name, epoch)| catalog.end_move(name, *epoch, false));
+        catalog.announce_move("k/0", &Vec::from_iter(first.iter().copied().map(NodeId)));
+        if is_recalled {
+            catalog.recall_move("k/0");
+        }
+        assert_eq!(catalog.announce_move("k", &all) == Changed::Moving(3), goes_on, "{first:?}");
+    }
+}
