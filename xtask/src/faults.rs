@@ -4,7 +4,7 @@
 //! Writes docs/measurements/<date>-faults.md, and in a folder of the same name a page per fault with the answers over
 //! time. `ATOLL` names a binary; without it a release build is made.
 
-use crate::measure::{binary, tell};
+use crate::measure::{binary, head, tell};
 use crate::{Context, Outcome};
 use std::fmt::Write as _;
 use std::fs;
@@ -51,12 +51,14 @@ pub(crate) fn run(context: &Context) -> Outcome {
     let name = format!("{date}-faults");
     let pages = root.join("docs/measurements").join(&name);
     fs::create_dir_all(&pages).map_err(|e| format!("{}: {e}", pages.display()))?;
-    let commit =
-        tell(Command::new("git").args(["rev-parse", "--short", "HEAD"]).current_dir(&root))?;
+    let target = root.join("docs/measurements").join(format!("{name}.md"));
+    let _ = fs::remove_file(&target); // Its plots are about to be replaced, also if this run fails.
+    let head = head(&root, &binary, &std::env::temp_dir(), &format!("faults {seconds}"));
     let mut page = format!(
-        "# Faults on the real binary, {date} at {commit}\n\n\
-         `cargo xtask faults {seconds}`: three nodes as processes, 6 clients with one command each on 3 keys (half \
-         GET, half GETSET), for {seconds} s per fault. A gap is more than 100 ms between two answers to any client. \
+        "# Faults on the real binary, {date}\n\n{head}\n\
+         Three nodes as processes, 6 clients with one command each on 3 keys (half \
+         GET, half GETSET), for {seconds} s per fault; each node is also read four times a second. A gap is more \
+         than 100 ms between two answers to any of the six. \
          Each name leads to a plot of the answers over time.\n\n\
          | fault | {} | verdict |\n|{}\n",
         FIGURES.join(" | "),
@@ -74,7 +76,6 @@ pub(crate) fn run(context: &Context) -> Outcome {
         let _ = writeln!(page, "| [`{fault}`]({name}/{fault}.html) | {row} |");
         let _ = writeln!(told, "- `{fault}`: {what}.{said}");
     }
-    let target = root.join("docs/measurements").join(format!("{name}.md"));
     fs::write(&target, page + &told).map_err(|e| format!("{}: {e}", target.display()))?;
     println!("wrote {}, pages in {}", target.display(), pages.display());
     Ok(())

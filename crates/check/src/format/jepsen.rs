@@ -72,6 +72,16 @@ pub(super) fn read(
 impl Reader<'_> {
     fn event(&mut self, event: &Event<'_>) -> Result<(), Fault> {
         if event.who == Who::Other {
+            // Left out, it might be the very operation that is wrong.
+            if matches!(
+                &*event.f,
+                b"read" | b"write" | b"cas" | b"txn" | b"get" | b"put" | b"append"
+            ) {
+                return Err(Fault::new(
+                    event.at,
+                    "expected the number of a process: this is a client's operation",
+                ));
+            }
             self.book.ignore("operations of no client, such as the nemesis");
             return Ok(());
         }
@@ -175,7 +185,7 @@ impl Reader<'_> {
 
     /// What a read saw that answered nil.
     fn nothing(&self, txn: bool) -> Option<ValueId> {
-        let usual = if txn || self.source == Source::PorcupineEtcd {
+        let usual = if txn || matches!(self.source, Source::PorcupineEtcd | Source::PorcupineKv) {
             NilRead::Absent
         } else {
             NilRead::Unknown
@@ -325,9 +335,8 @@ impl Reader<'_> {
         let needed = || Fault::new(event.at, "expected a `value`");
         match (&*event.f, value) {
             (b"get", _) if !seen => Ok(Op::Read { key, value: None }),
-            (b"get", value) => {
-                Ok(Op::Read { key, value: value.map(|value| self.book.value(&value)) })
-            }
+            (b"get", None) => Ok(Op::Read { key, value: self.nothing(false) }),
+            (b"get", Some(value)) => Ok(Op::Read { key, value: Some(self.book.value(&value)) }),
             (b"put", value) => {
                 let value = self.book.value(&value.ok_or_else(needed)?);
                 Ok(Op::Write { key, value })

@@ -5,7 +5,7 @@ use super::args::{Bench, Trouble};
 use super::cluster::{Cluster, Disks, Wires};
 use super::course;
 use super::nemesis::{self, Program};
-use super::recorder::Recorder;
+use super::recorder::{Recorded, Recorder};
 use crate::whole::write_whole;
 use crate::{Failure, out};
 use check::kv::{KvOp, Reply};
@@ -16,6 +16,9 @@ use std::path::Path;
 pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     if args.upgrade_from.is_some() && !args.nemesis.contains(&Trouble::Restart) {
         return Err("--upgrade-from: nodes are upgraded by --nemesis restart; add that".into());
+    }
+    if args.nodes == 1 && args.nemesis.contains(&Trouble::Partition) {
+        return Err("--nemesis partition: one node has no links to cut".into());
     }
     let mut cluster = None;
     let addresses = if args.addr.is_empty() {
@@ -29,22 +32,20 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     } else {
         return Err("--nemesis acts on a cluster of its own: leave --addr out".into());
     };
-    if cluster.is_none() {
+    if cluster.is_none() || args.prefix.is_some() {
         Recorder::new(args, addresses.clone())?.has_new_keys()?; // Apart: its time runs from when it is made.
     }
     let recorder = Recorder::new(args, addresses)?;
     let (origin, until) = recorder.times();
     let program = Program { troubles: &args.nemesis, seed: args.seed, origin, until };
-    let ((history, errors), done) = match &mut cluster {
+    let (recorded, done) = match &mut cluster {
         Some(cluster) => recorder.run(|| nemesis::run(cluster, program)),
         None => recorder.run(|| Ok(Vec::new())),
-    }?;
-    let mut text = String::new();
-    for operation in &history.operations {
-        let _ = writeln!(text, "{}", check::text::write_operation(operation));
-    }
-    write_whole(path, text.as_bytes())?;
-    summary(path, &history);
+    };
+    write(path, &recorded.whole())?;
+    let Recorded { history, errors, .. } = recorded;
+    let done = done?; // Only now: that of a run in which a node has failed is wanted most.
+    recorder.has_answers(&history)?;
     let end = u64::try_from((until - origin).as_nanos()).unwrap_or(u64::MAX);
     let course = course::Course::of(&history, &errors, &done, end);
     out::line(format_args!("{}", course.text().trim_end()));
@@ -58,6 +59,12 @@ pub(crate) fn run(args: &Bench, path: &Path) -> Result<(), Failure> {
     }
     if !args.nemesis.is_empty() && done.is_empty() {
         return Err("no fault had time to happen: give it more --seconds".into());
+    }
+    for trouble in args.nemesis.iter().filter(|it| done.iter().all(|done| done.trouble != **it)) {
+        out::line(format_args!(
+            "WARNING: {} has not happened: give it more --seconds",
+            trouble.name()
+        ));
     }
     recorder.is_whole(&history)
 }
@@ -80,6 +87,16 @@ fn wires(args: &Bench) -> Wires {
 fn disks(args: &Bench) -> Disks {
     let full = args.nemesis.iter().any(|trouble| matches!(trouble, Trouble::FullDisk));
     if full { Disks::Small } else { Disks::Shared }
+}
+
+fn write(path: &Path, history: &History<KvOp, Reply>) -> Result<(), Failure> {
+    let mut text = String::new();
+    for operation in &history.operations {
+        let _ = writeln!(text, "{}", check::text::write_operation(operation));
+    }
+    write_whole(path, text.as_bytes())?;
+    summary(path, history);
+    Ok(())
 }
 
 fn summary(path: &Path, history: &History<KvOp, Reply>) {

@@ -112,30 +112,51 @@ fn measured(plan: &Plan, names: &[String]) -> Result<Run, Failure> {
             names.join(", ")
         ));
     }
+    if run.connections_lost == 0 {
+        let gone = |why| {
+            format!("a server is gone, and was since the warm-up for all that is known: {why}")
+        };
+        connected(plan, names).map_err(gone)?;
+    }
     Ok(run)
+}
+
+fn connected(plan: &Plan, names: &[String]) -> Result<Vec<Client>, Failure> {
+    names.iter().map(|name| Client::within(name, &plan.login, plan.patience)).collect()
 }
 
 /// Each of them answers, and takes the password: else fewer would be measured than the report names.
 fn reachable(plan: &Plan, names: &[String]) -> Result<(), Failure> {
-    let connect = |name: &String| Client::within(name, &plan.login, plan.patience);
-    let mut clients = names.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
-    clients.first_mut().map_or(Ok(()), |client| declared(plan, client))
+    connected(plan, names)?.first_mut().map_or(Ok(()), |client| declared(plan, client))
 }
 
 /// Keys of a keyspace that nobody has declared go to `default`: one group would be measured for many. A server that
 /// does not list keyspaces has none to miss.
 fn declared(plan: &Plan, client: &mut Client) -> Result<(), Failure> {
     if plan.keyspaces == 0 {
+        tell_of_prefix(&plan.prefix, client);
         return Ok(());
     }
-    let Ok(Reply::Array(listed)) = client.ask(&["KEYSPACE", "LIST"]) else { return Ok(()) };
-    let listed: BTreeSet<String> = listed.iter().map(text).collect();
+    let Some(listed) = keyspaces(client) else { return Ok(()) };
     let mut wanted = (0..plan.keyspaces).map(|number| format!("{}{number:04}", plan.prefix));
     wanted.find(|name| !listed.contains(name)).map_or(Ok(()), |name| {
         Err(format!(
             "--keyspaces: {name} is not declared; `atoll keyspace create {name}` does that"
         ))
     })
+}
+
+/// A prefix may be meant for no keyspace; but with a typing error another contract would be measured in silence.
+pub(super) fn tell_of_prefix(prefix: &str, client: &mut Client) {
+    let Some((name, _)) = prefix.split_once(':') else { return };
+    if keyspaces(client).is_some_and(|listed| !listed.contains(name)) {
+        out::line(format_args!("WARNING: no keyspace {name} is declared: the keys go to default"));
+    }
+}
+
+fn keyspaces(client: &mut Client) -> Option<BTreeSet<String>> {
+    let Ok(Reply::Array(listed)) = client.ask(&["KEYSPACE", "LIST"]) else { return None };
+    Some(listed.iter().map(text).collect())
 }
 
 fn compare(a: &Path, b: &Path, html: Option<&Path>) -> Result<(), Failure> {

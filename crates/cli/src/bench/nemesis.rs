@@ -17,7 +17,7 @@ const REST: Duration = Duration::from_millis(1_500);
 const LASTS: Duration = Duration::from_millis(1_500);
 
 /// What is done to a leader on purpose lasts longer than its clients' request timeout.
-const LASTS_LONG: Duration = Duration::from_secs(10);
+pub(super) const LASTS_LONG: Duration = Duration::from_secs(10);
 /// A disk is full after so long at most, or something is wrong.
 const FILLS: Duration = Duration::from_secs(60);
 /// What each sync of a slow disk takes longer, in milliseconds.
@@ -30,6 +30,7 @@ const FILLER: usize = 64 << 10;
 /// One thing that was done, in nanoseconds from the start of the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Done {
+    pub(crate) trouble: Trouble,
     pub(crate) what: String,
     pub(crate) from: u64,
     pub(crate) to: u64,
@@ -65,11 +66,13 @@ pub(crate) fn run(cluster: &mut Cluster, program: Program<'_>) -> Result<Vec<Don
     let mut prng = Prng::new(seed).fork(99);
     let mut done = Vec::new();
     let mut rolling = rolling(cluster.len(), Prng::new(seed).index(cluster.len()));
-    while !troubles.is_empty() {
-        let trouble = *prng.pick(troubles);
-        if Instant::now() + REST + lasts(trouble) >= until {
+    let mut troubles = troubles.to_vec();
+    loop {
+        troubles.retain(|it| Instant::now() + REST + lasts(*it) < until);
+        if troubles.is_empty() {
             break;
         }
+        let trouble = *prng.pick(&troubles);
         std::thread::sleep(REST);
         let node = match trouble {
             Trouble::Restart if !cluster.is_upgraded() => rolling.next().expect("the last ends it"),
@@ -89,7 +92,7 @@ pub(crate) fn run(cluster: &mut Cluster, program: Program<'_>) -> Result<Vec<Don
         let from = now();
         afflict(cluster, trouble, node)?;
         cluster.wait_ready(node)?;
-        done.push(Done { what, from, to: now() });
+        done.push(Done { trouble, what, from, to: now() });
     }
     std::thread::sleep(until.saturating_duration_since(Instant::now()));
     Ok(done)

@@ -1,7 +1,11 @@
 //! Clients, each with one command under way, and what they learn.
+//!
+//! Those of a node that is paused or cut off soon hang in a write, and ask nothing while another leader takes over. So
+//! beside faults there are probes: they stay with a node and only read, in turn, whatever has become of the others.
 
 use super::args::{Bench, HistoryMix};
 use super::load::answer::Error;
+use super::nemesis::LASTS_LONG;
 use crate::Failure;
 use crate::client::Client;
 use crate::login::Login;
@@ -10,8 +14,8 @@ use check::kv::{Command, KvOp, Reply};
 use check::{History, Operation, Outcome};
 use clap::ValueEnum;
 use std::collections::BTreeSet;
+use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Barrier, Mutex};
 use std::time::{Duration, Instant};
 use stdx::Prng;
 use wire::resp::Reply as Wire;
@@ -21,11 +25,16 @@ const RECONNECT: Duration = Duration::from_millis(20);
 const CLIENTS: u64 = 6;
 const KEYS: u64 = 3;
 const SECONDS: u64 = 10;
+/// Each node has so many probes, which take a turn so often: if all hang, the last began long after an election.
+const PROBES: u32 = 12;
+const TURN: Duration = Duration::from_millis(250);
 
 /// What all clients share.
 pub(crate) struct Recorder {
     addresses: Vec<String>,
     clients: u64,
+    /// Of all nodes together.
+    probes: u64,
     keys: u64,
     prefix: String,
     mix: HistoryMix,
@@ -42,8 +51,27 @@ pub(crate) struct Recorder {
 
 type Record = Operation<KvOp, Reply>;
 
-/// A history, and the kind and the time of every error in it.
-pub(crate) type Recorded = (History<KvOp, Reply>, Vec<(Error, u64)>);
+/// What was asked and answered.
+pub(crate) struct Recorded {
+    /// By clients.
+    pub(crate) history: History<KvOp, Reply>,
+    /// The kind and the time of every error in that.
+    pub(crate) errors: Vec<(Error, u64)>,
+    /// By probes. They are judged, but fill no gap: a cluster that only reads does not serve.
+    probed: Vec<Record>,
+}
+
+impl Recorded {
+    /// All that is to be judged.
+    pub(crate) fn whole(&self) -> History<KvOp, Reply> {
+        in_order([&self.history.operations[..], &self.probed].concat())
+    }
+}
+
+fn in_order(mut operations: Vec<Record>) -> History<KvOp, Reply> {
+    operations.sort_by_key(|operation| (operation.invoked, operation.process));
+    History { operations }
+}
 
 impl Recorder {
     pub(crate) fn new(args: &Bench, addresses: Vec<String>) -> Result<Recorder, Failure> {
@@ -54,8 +82,13 @@ impl Recorder {
                 "--mix {mix}: with --history expected one of registers, swaps, counters, appends"
             )
         })?;
-        let clients = args.clients.unwrap_or(CLIENTS);
+        let clients = args.clients.unwrap_or(CLIENTS.max(addresses.len() as u64));
+        if clients < args.addr.len() as u64 {
+            return Err(format!("--clients {clients}: expected one for each --addr at least"));
+        }
+        let probes = if args.nemesis.is_empty() { 0 } else { PROBES };
         Ok(Recorder {
+            probes: u64::from(probes) * addresses.len() as u64,
             addresses,
             clients,
             settle: args.settle.map(|it| (Barrier::new(clients as usize), Duration::from_secs(it))),
@@ -71,11 +104,13 @@ impl Recorder {
         })
     }
 
-    /// Refuses keys that are there: they may be somebody's, and a checker takes their values for garbage.
+    /// Refuses keys that are there: they may be somebody's, and a checker takes their values for garbage. And a server
+    /// that does not answer: clients would pass it over, and the verdict seem to be about it.
     pub(crate) fn has_new_keys(&self) -> Result<(), Failure> {
         let connect = |at: &String| Client::within(at, &self.login, self.patience);
-        let clients = self.addresses.iter().map(connect);
-        let mut client = clients.reduce(Result::or).ok_or("no address")??;
+        let clients = self.addresses.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
+        let mut client = clients.into_iter().next().ok_or("no address")?;
+        super::load::tell_of_prefix(&self.prefix, &mut client);
         let names = (0..self.keys).map(|key| format!("k{key}")).chain(["last".into()]);
         for key in names.map(|name| format!("{}{name}", self.prefix)) {
             match client.ask(&["EXISTS", &key]) {
@@ -98,41 +133,58 @@ impl Recorder {
 
     /// Runs all clients, and `meanwhile` beside them; every client reads every key at the end. Answers too
     /// what `meanwhile` did.
-    pub(crate) fn run<T>(
-        &self,
-        meanwhile: impl FnOnce() -> Result<T, Failure>,
-    ) -> Result<(Recorded, T), Failure> {
-        let records = Mutex::new((Vec::new(), Vec::new()));
-        let done = std::thread::scope(|scope| {
-            for process in 0..self.clients {
-                let records = &records;
+    pub(crate) fn run<T>(&self, meanwhile: impl FnOnce() -> T) -> (Recorded, T) {
+        std::thread::scope(|scope| {
+            let begin = |process| {
                 scope.spawn(move || {
-                    let (done, errors) = Caller::new(self, process).run();
-                    let mut records = records.lock().expect("nobody panics with it");
-                    records.0.extend(done);
-                    records.1.extend(errors);
-                });
-            }
-            meanwhile()
-        })?;
-        let (mut operations, errors) = records.into_inner().expect("nobody panics with it");
-        operations.sort_by_key(|operation: &Record| (operation.invoked, operation.process));
-        if operations.iter().all(|operation| !matches!(operation.outcome, Outcome::Ok(_))) {
-            return Err(format!("nothing was answered; is a server at {:?}?", self.addresses));
+                    let caller = Caller::new(self, process);
+                    if caller.is_probe { caller.probe() } else { caller.run() }
+                })
+            };
+            let callers: Vec<_> = (0..self.clients + self.probes).map(begin).collect();
+            let done = meanwhile();
+            let mut all = callers.into_iter().map(|it| it.join().expect("no caller panics"));
+            let (operations, errors): (Vec<_>, Vec<_>) =
+                all.by_ref().take(self.clients as usize).unzip();
+            let probed = all.flat_map(|(records, _)| records).collect();
+            (
+                Recorded {
+                    history: in_order(operations.concat()),
+                    errors: errors.concat(),
+                    probed,
+                },
+                done,
+            )
+        })
+    }
+
+    /// Refuses a history in which all has failed.
+    pub(crate) fn has_answers(&self, history: &History<KvOp, Reply>) -> Result<(), Failure> {
+        match history.answered() {
+            0 => Err(format!("nothing was answered; is a server at {:?}?", self.addresses)),
+            _ => Ok(()),
         }
-        Ok(((History { operations }, errors), done))
     }
 
     /// Refuses a history in which a key was not read at the end: a write that was lost might not show in it.
-    /// And one in which nothing could be written then: it is easy to be consistent so.
+    /// And one in which nothing could be written then, or before: it is easy to be consistent so.
     pub(crate) fn is_whole(&self, history: &History<KvOp, Reply>) -> Result<(), Failure> {
         let end = (self.until - self.origin).as_nanos();
         let last = history.operations.iter().filter(|it| u128::from(it.invoked) >= end);
         let read =
             last.filter(|it| it.op.command == Command::Get && matches!(it.outcome, Outcome::Ok(_)));
+        let is_tested = |it: &Record| {
+            let is_write = it.op.command != Command::Get && matches!(it.outcome, Outcome::Ok(_));
+            is_write && u128::from(it.invoked) < end
+        };
         match self.keys - read.map(|it| &it.op.key).collect::<BTreeSet<_>>().len() as u64 {
-            0 if self.has_written.load(Relaxed) => Ok(()),
-            0 => Err("nothing could be written at the end".into()),
+            0 if !self.has_written.load(Relaxed) => {
+                Err("nothing could be written at the end".into())
+            }
+            0 if !history.operations.iter().any(is_tested) => {
+                Err("no write was answered before the end: nothing could have been lost".into())
+            }
+            0 => Ok(()),
             unread => Err(format!(
                 "{unread} keys could not be read at the end: what was lost may not show"
             )),
@@ -166,6 +218,7 @@ impl Recorder {
 struct Caller<'a> {
     of: &'a Recorder,
     process: u64,
+    is_probe: bool,
     prng: Prng,
     at: usize,
     number: u64,
@@ -181,6 +234,7 @@ impl<'a> Caller<'a> {
         Caller {
             of,
             process,
+            is_probe: process >= of.clients,
             prng,
             at,
             number: 0,
@@ -224,6 +278,21 @@ impl<'a> Caller<'a> {
         (self.records, self.errors)
     }
 
+    fn probe(mut self) -> (Vec<Record>, Vec<(Error, u64)>) {
+        let nth = (self.process - self.of.clients) / self.of.addresses.len() as u64;
+        let turns =
+            (nth as u32..).step_by(PROBES as usize).map(|turn| self.of.origin + TURN * turn);
+        for turn in turns.take_while(|turn| *turn < self.of.until) {
+            // Ahead of time: a node that is paused greets nobody.
+            if self.connect(turn) {
+                std::thread::sleep(turn.saturating_duration_since(Instant::now()));
+                let read = KvOp { command: Command::Get, ..self.draw() };
+                self.perform(read, turn);
+            }
+        }
+        (self.records, self.errors)
+    }
+
     fn draw(&mut self) -> KvOp {
         self.number += 1;
         let key = format!("{}k{}", self.of.prefix, self.prng.below(self.of.keys));
@@ -241,20 +310,26 @@ impl<'a> Caller<'a> {
         KvOp::new(key, command)
     }
 
-    /// Whether it succeeded.
-    fn perform(&mut self, op: KvOp, until: Instant) -> bool {
+    /// Whether it has a connection by then.
+    fn connect(&mut self, until: Instant) -> bool {
+        let patience = self.of.patience + if self.is_probe { LASTS_LONG } else { Duration::ZERO };
         while self.connection.is_none() {
             if Instant::now() >= until {
                 return false;
             }
             let address = &self.of.addresses[self.at % self.of.addresses.len()];
-            let login = &self.of.login;
-            self.connection = Client::within(address, login, self.of.patience).ok();
+            self.connection = Client::within(address, &self.of.login, patience).ok();
             if self.connection.is_none() {
-                self.at += 1;
+                self.at += usize::from(!self.is_probe);
                 std::thread::sleep(RECONNECT);
             }
         }
+        true
+    }
+
+    /// Whether it succeeded.
+    fn perform(&mut self, op: KvOp, until: Instant) -> bool {
+        self.connect(until);
         let Some(client) = &mut self.connection else { return false };
         let words = words(&op);
         let invoked = self.of.now();
@@ -275,7 +350,7 @@ impl<'a> Caller<'a> {
                 self.connection = None;
                 // Any other: if all went to the next, repeated faults would gather all clients on one node.
                 let others = self.of.addresses.len().saturating_sub(1).max(1);
-                self.at += 1 + self.prng.index(others);
+                self.at += if self.is_probe { 0 } else { 1 + self.prng.index(others) };
                 Outcome::Unknown
             }
         };
@@ -284,7 +359,7 @@ impl<'a> Caller<'a> {
         self.records.push(Operation { process: self.process, op, invoked, returned, outcome });
         if self.records.last().is_some_and(|record| record.outcome == Outcome::Unknown) {
             // A process has one operation at a time; one whose end nobody knows is still under way.
-            self.process += self.of.clients;
+            self.process += self.of.clients + self.of.probes;
         }
         succeeded
     }

@@ -10,6 +10,10 @@ fn fault(text: &str) -> String {
 const FAULTS: &[(&str, &str)] = &[
     ("", "line 1, column 1: this looks like no history; the formats are atoll, "),
     ("\n\n  hello\n", "line 3, column 3: this looks like no history"),
+    (
+        "{:type :invoke :process 1 :f :write :value 1}\n{:type :invoke :process \"c2\" :f :read}",
+        "line 2, column 1: expected the number of a process",
+    ),
     // Pairs of invocation and completion.
     (
         "{:type :invoke :process 1 :f :write :value 1}\n {:type :invoke :process 1 :f :read}",

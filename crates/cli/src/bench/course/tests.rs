@@ -1,4 +1,5 @@
 use super::*;
+use crate::bench::args::Trouble;
 use check::Operation;
 use check::kv::Command;
 
@@ -17,7 +18,12 @@ fn gaps_answers_and_errors_are_counted_where_they_were() {
     operations.push(get(600 * MS, Outcome::Failed));
     operations.extend((0..10).map(|n| get((1_500 + n * 50) * MS, ok())));
     let errors = [(Error::Unknown, 900 * MS), (Error::NoQuorum, 601 * MS)];
-    let done = [Done { what: "node 1: kill -9".into(), from: 500 * MS, to: 1_400 * MS }];
+    let done = [Done {
+        trouble: Trouble::Kill,
+        what: "node 1: kill -9".into(),
+        from: 500 * MS,
+        to: 1_400 * MS,
+    }];
     let course = Course::of(&History { operations }, &errors, &done, 1_900 * MS);
     assert_eq!((course.operations, course.answered), (22, 20));
     assert_eq!(course.gaps, [(451 * MS, 1_501 * MS)]);

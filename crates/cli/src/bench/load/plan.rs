@@ -104,6 +104,12 @@ impl Plan {
         if self.length == Length::Time(Duration::ZERO) {
             return Err("--seconds 0: expected at least 1".into());
         }
+        let least = 100 * (self.clients * self.pipeline) as u64;
+        if matches!(self.length, Length::Requests(it) if it < least) && !self.warm_up.is_zero() {
+            return Err(format!(
+                "--warm-up: what is under way at its end is counted, so expected --requests {least} or more"
+            ));
+        }
         if self.prefix.len() > 1024 {
             return Err("--prefix: expected at most 1024 bytes".into());
         }

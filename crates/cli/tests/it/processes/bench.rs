@@ -1,6 +1,6 @@
 //! `atoll bench` on a machine, and beside keys, that are somebody's.
 
-use crate::cluster::{ATOLL, PATIENCE, Process, free_port, local};
+use crate::cluster::{ATOLL, Cluster, PATIENCE, Process, free_port, local};
 use std::time::Instant;
 
 #[test]
@@ -35,4 +35,16 @@ fn a_run_that_is_killed_leaves_no_node_and_no_folder() {
     assert!(is_used() && folders() == 1);
     load.kill();
     wait_for("something is left", &|| !is_used() && folders() == 0);
+}
+
+#[test]
+fn a_history_without_writes_is_kept_but_fails_and_a_prefix_without_a_keyspace_is_named() {
+    let (cluster, file) = (Cluster::start(""), tempfile::NamedTempFile::new().unwrap());
+    let (address, path) = (cluster.client_address(1).to_string(), file.path().to_str().unwrap());
+    let more = ["--history", path, "--seconds", "0", "--prefix", "typo:"];
+    let mut bench = Process::start(&[&["bench", "--addr", &address][..], &more].concat());
+    assert!(!bench.ended().success());
+    assert!(bench.err_to_the_end().contains("no write was answered before the end"));
+    assert!(file.path().metadata().unwrap().len() > 0);
+    assert!(bench.out.lines().concat().contains("no keyspace typo is declared"));
 }

@@ -56,6 +56,7 @@ fn what_is_wrong_is_told_exactly() {
         "--compare a",
         "--history h --rate 5",
         "--nemesis kill",
+        "--requests 50 --warm-up 1",
     ] {
         assert!(plan(words).is_err(), "{words}");
     }
